@@ -1,12 +1,12 @@
-"""Feeds: projections of the events. They may lag, they never block the engine.
+"""Feeds: projections of the events. They may lag, but they never block the engine.
 
-    EventBatch -> Directory        names and ids, phases
-               -> OrderBooks       displayed levels, conflated to slow readers
-               -> TradeFeed        trades per instrument, live and from history
+    EventBatch -> Directory        names, ids and phases
+               -> OrderBooks       displayed levels, conflated for slow readers
+               -> TradeFeed        trades per instrument, live and past
                -> ExecutionFeed    order events per member, never conflated
-               -> History          recent batches in memory, older ones in the event index
+               -> EventIndex       recent batches in memory, and older ones on disk
 
-Every projection is a function of the events alone (RULEBOOK R11.3) and lives on the event loop
-thread; at start it is loaded from the engine's views and from then on fed batch by batch.
+Every projection is a function of the events alone (R11.3), and lives on the event loop thread. At
+start it is loaded from the engine's views, and from then on it is fed batch by batch.
 Imports go from `projections` to `market` and `members`, then `index`, `readers` and `refdata`.
 """

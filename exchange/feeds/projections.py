@@ -1,7 +1,7 @@
-"""All projections of a node: made, loaded and fed together.
+"""Create, load and update all of a node's projections together.
 
-Which there are, and the order in which a batch reaches them: what answers queries first, the
-history before the feeds that read it. Event loop thread only.
+A batch reaches the projections that answer queries first, and it reaches the event index before the
+feeds that read from it. Event loop thread only.
 """
 
 from __future__ import annotations
@@ -28,7 +28,10 @@ from exchange.model.batches.batch import EventBatch
 
 
 class Projections:
-    """The projections as attributes, loaded from an engine that stands where the history ends."""
+    """A node's read models, built from events: directory, books, feeds and event index.
+
+    The engine that they are loaded from must stand at the end of the event index.
+    """
 
     def __init__(self, engine: Engine, history: History[Any]) -> None:
         self.directory = Directory()
@@ -59,7 +62,7 @@ class Projections:
         self.indications.load(engine)
 
     def on_batch(self, batch: EventBatch) -> None:
-        """Fold one batch into all of them but the directory, which is told of it before."""
+        """Apply a batch to every projection but the directory, which the caller updates first."""
         self.turns.give_way()
         self.books.on_batch(batch)
         self.trading_status.on_batch(batch)
@@ -73,7 +76,7 @@ class Projections:
         self.risk_notices.on_batch(batch)
 
     def on_order_flow(self, batches: Sequence[EventBatch]) -> None:
-        """As `on_batch` for each of some that have only ORDER_FLOW."""
+        """Apply batches that hold only ORDER_FLOW events, which most projections ignore."""
         self.turns.give_way()
         self.books.on_batches(batches)
         for batch in batches:
@@ -83,8 +86,9 @@ class Projections:
         self.events.notify(batches)
 
     def _follow_forks(self) -> None:
-        records, history = self.directory.records, self.history
-        history.forks, history.unreadable_forks = forks(records), unreadable_forks(records)
+        records = self.directory.records
+        self.history.forks = forks(records)
+        self.history.unreadable_forks = unreadable_forks(records)
         self._record_changes: int = records.changes
 
     def close(self) -> None:

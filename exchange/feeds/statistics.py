@@ -14,7 +14,10 @@ _DAY = kinds_of(TradingDayChanged)
 
 
 class Statistics:
-    """Counts since this process started, but `open_orders` and `trading_day`, which are exact."""
+    """A node's counts of orders, trades, cancels and rejects since this process started.
+
+    `open_orders` and `trading_day` come from the engine's state, so they survive a restart.
+    """
 
     def __init__(self) -> None:
         self.open_orders = 0
@@ -26,12 +29,11 @@ class Statistics:
         self.rejected: Counter[str] = Counter()
 
     def load(self, engine: Engine) -> None:
-        """Take over the open orders and the trading day of the engine; once, at start."""
+        """Copy the engine's open order count and trading day. Called once, at start."""
         self.trading_day = engine.trading_day
         self.open_orders = engine.open_order_count
 
     def on_batch(self, batch: EventBatch) -> None:
-        """Fold one batch."""
         counts = batch.overview.tally
         self.accepted += counts.accepted
         self.trades += counts.trades

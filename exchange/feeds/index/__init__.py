@@ -1,1 +1,1 @@
-"""The event history, the keys of its index, and the queries that use them."""
+"""The node's event index: stored event batches, their keys, and the queries that use them."""

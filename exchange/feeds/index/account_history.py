@@ -1,7 +1,7 @@
-"""Find an account's ledger events in the event index, newest first.
+"""Find the events that changed an account's balances in the event index, newest first.
 
-Finding events; what they book is the ledger's. A trade stands under its members, what concerns an
-account alone under the account (`index_keys.py`), so both are walked together. Event loop thread.
+The ledger decides what each event books. A trade is indexed under its members, and other changes
+under the account (`index_keys.py`), so a search walks both keys together.
 """
 
 from __future__ import annotations
@@ -18,15 +18,15 @@ from exchange.model.event import Event
 from exchange.model.market.instrument import Account
 
 SCAN_AT_ONCE = 32
-"""Batches looked up in the index together; nobody else has a turn meanwhile."""
+"""How many batches one scan of the index finds. Nothing else runs during a scan."""
 
 SCANS = 16
-"""For one page: a member that enters many orders and seldom trades gets a short page soon instead
-of a full one late."""
+"""The most scans for one page. A member that enters many orders and seldom trades then gets a
+short page soon, instead of a full one late."""
 
 
 class Moved(NamedTuple):
-    """One event with its place and time."""
+    """An event that changed an account's balances, with its position and time in the log."""
 
     seq: int
     log_index: int
@@ -35,48 +35,53 @@ class Moved(NamedTuple):
 
 
 class AccountHistory:
-    """Events by account. Event loop thread only."""
+    """Pages through the events that changed an account's balances. Event loop thread only."""
 
     def __init__(self, history: History[Any], turns: Turns) -> None:
         self._history = history
-        self._turns = turns
+        self._scheduler = turns
 
     async def newest(
         self, account: Account, limit: int, before_seq: int = 0
     ) -> tuple[list[Moved], int]:
-        """At most `limit` events with seq < `before_seq` (0 = all), newest first.
+        """At most `limit` events with a seq below `before_seq` (0 = all), newest first.
 
-        The second value is where the next page begins, its `before_seq`; 0 = there is no more.
+        The second value is the `before_seq` of the next page, or 0 if there is none.
         """
         history = self._history
         before = before_seq or history.last_seq + 1
-        found: list[Moved] = []
+        events: list[Moved] = []
         for _ in range(SCANS):
-            starts = self._batches_before(account, before)
-            for first_seq in starts:
-                moved = self._moved(first_seq, account.account_id, before, limit - len(found))
+            batch_starts = self._batches_before(account, before)
+            for first_seq in batch_starts:
+                batch_events = self._events_in_batch(
+                    first_seq, account.account_id, before, limit - len(events)
+                )
                 try:
-                    found += await self._turns.read(moved)
+                    events += await self._scheduler.read(batch_events)
                 except HistoryGone:
-                    return found, 0  # dropped meanwhile, with all that is older
-                if len(found) == limit:
-                    return found, found[-1].seq
-            if len(starts) < SCAN_AT_ONCE:
-                return found, 0
-            before = starts[-1]
-        return found, before
+                    return events, 0  # This batch was pruned meanwhile, and so were all older ones.
+                if len(events) == limit:
+                    return events, events[-1].seq
+            if len(batch_starts) < SCAN_AT_ONCE:
+                return events, 0
+            before = batch_starts[-1]
+        return events, before
 
     def _batches_before(self, account: Account, seq: int) -> list[int]:
-        """Where the newest SCAN_AT_ONCE batches are that may have moved it, newest first."""
-        heads: set[int] = set()
-        for kind, number in ((b"M", account.member_id), (b"A", account.account_id)):
-            heads.update(self._history.batches_before(kind, number, seq, SCAN_AT_ONCE))
-        return sorted(heads, reverse=True)[:SCAN_AT_ONCE]
+        """The first seqs of the newest batches that may have changed the account, newest first."""
+        batch_starts: set[int] = set()
+        for kind, owner_id in ((b"M", account.member_id), (b"A", account.account_id)):
+            batch_starts.update(self._history.batches_before(kind, owner_id, seq, SCAN_AT_ONCE))
+        return sorted(batch_starts, reverse=True)[:SCAN_AT_ONCE]
 
-    def _moved(
+    def _events_in_batch(
         self, first_seq: int, account_id: int, before_seq: int, limit: int
     ) -> Iterator[Moved | None]:
-        """The newest events of a batch below a seq that moved an account; None for others."""
+        """The newest events of one batch that changed the account.
+
+        Each other event yields None, so that the read scheduler can pause there.
+        """
         batch = self._history.batch_at(first_seq)
         head = batch.head
         for seq, _, event in newest_first(batch, MOVES):

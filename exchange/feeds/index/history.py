@@ -1,9 +1,10 @@
-"""History: every event batch, the newest in memory, the others in the event index.
+"""The event index: every event batch, the newest in memory and the others in the event store.
 
-The way of a batch into the event store, in groups, off the hot path, and back out of it, by
-sequence number or by the keys of `index_keys.py`. Readers find everything delivered so far, written
-or not. Event loop thread only, but for `read_from`: who calls that calls `settle()` first, which
-writes what waits. Writes go to one storage thread.
+Batches are written to the store in groups, off the order path, by one storage thread. They are read
+back by sequence number, or by the keys of `index_keys.py`. Readers find everything that has been
+delivered, whether it is written or not.
+
+Event loop thread only, except for `read_from`. It sees only the store, so call `settle()` first.
 """
 
 from __future__ import annotations
@@ -12,7 +13,8 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Callable, Sequence
-from typing import Generic
+from functools import partial
+from typing import Generic, NamedTuple
 
 from exchange.cancellation import cancel_until_done
 from exchange.errors import Overloaded
@@ -24,10 +26,11 @@ from exchange.feeds.index.index_keys import (
     SEQ_VALUE,
     Revision,
     index_keys,
+    number_in,
 )
 from exchange.feeds.index.order_accounts import Run, runs_of
 from exchange.feeds.index.perpetual_keys import PerpetualKeys
-from exchange.feeds.index.ports import EventStore, MakeRecord, R
+from exchange.feeds.index.ports import EventStore, IndexKeys, MakeRecord, R
 from exchange.feeds.index.unwritten import Unwritten, page_from
 from exchange.feeds.readers.subscription import HistoryDiverged, HistoryGone
 from exchange.feeds.refdata.records import UnreadableRecord
@@ -39,57 +42,80 @@ from exchange.model.store.histories import Fork, fork_of
 from storage.pacing import background_thread, paced
 
 SETTLE_PERIOD_S = 1.0
-"""How often waiting batches are written. Each write is an fsync beside the log's and shows in its
-tail, so it is rare; a restart repeats at most this much for the index."""
+"""How often waiting batches are written. Each write is an fsync that competes with the log's and
+shows in its tail latency, so writes are rare. A restart replays at most this much for the index."""
 
 SETTLE_BYTES = 8 << 20
-"""Waiting bytes at which the index is written at once."""
+"""When this many bytes wait, they are written at once."""
 
 CRASH_SETTLE_BYTES = 256 << 10
-"""The same during liquidations. Their keys are built in Python, and a second's worth in one burst
+"""SETTLE_BYTES during liquidations. Their keys are built in Python, and a second's worth at once
 would compete with orders for the interpreter."""
 _LIQUIDATING = kinds_of(LiquidationOrdered)
 
 WRITE_BYTES = 2 << 20
-"""About so many bytes, packed, are written in one go: the flush of the log waits behind those of
-the index, and with it every order."""
+"""The packed size of one transaction, roughly. The log's flush waits behind the index's, and every
+order with it."""
 
 BACKLOG_BYTES_MAX = 64 << 20
-"""Batches that wait for the index; at the bound no new commands are admitted."""
+"""When more bytes than this wait for the index, no new commands are admitted."""
 
 READ_BYTES = 256 << 10
-"""How much history one read brings before other tasks run."""
+"""How many bytes one read returns before other tasks run."""
 
-RECENT_WRITES, RECENT_BYTES = 4, 32 << 20
+RECENT_WRITES = 4
+RECENT_BYTES = 32 << 20
 """The last writes stay in memory. On a busy node, streams that each had to unpack the same batches
 from the store would hold each other up, and fall further behind."""
 
 _REVISIONS_READ = 256
 
 FORGET_BATCHES = 64
-"""Old batches dropped at a time, which new ones may have to wait for: 2 ms."""
+"""How many old batches are pruned at a time. That takes 2 ms, during which writes wait."""
 
 
-# The store compares what it has by its bytes, and those may be packed or not: an equal batch gets
-# the bytes that it was stored with.
-def _form_of(raw: bytes, kept: bytes | None) -> bytes:
+class _RecentWrite(NamedTuple):
+    """The event batches of one of the index's last writes, and their size in bytes."""
+
+    batches: list[EventBatch]
+    size: int
+
+
+class _BatchToStore(NamedTuple):
+    """An event batch with the first seq and the payload under which the index stores it."""
+
+    batch: EventBatch
+    first_seq: int
+    payload: bytes
+
+
+def _all_keys(perpetuals: PerpetualKeys, batch: EventBatch) -> IndexKeys:
+    return [*index_keys(batch), *perpetuals.of(batch)]
+
+
+def _payload_for(raw: bytes, stored: bytes | None) -> bytes:
+    """The bytes to store for a batch, given what the store already has at its position.
+
+    The store compares a repeated batch byte for byte, and may have it packed or not. An equal batch
+    therefore gets the form in which it was stored. A different one fails that comparison.
+    """
     packed = pack(raw)
-    if kept is None or kept == packed:
+    if stored is None or stored == packed:
         return packed
-    return kept if unpack(kept) == raw else raw
+    return stored if unpack(stored) == raw else raw
 
 
 class History(Generic[R]):
-    """Event batches by sequence number.
+    """A node's event index: all retained event batches, found by sequence number or by key.
 
     Args:
-        store: where they end up.
+        store: the durable store of the batches.
         make_record: makes the record that the store takes.
         on_fault: called once with the error if the store cannot be written; it must stop the
             process (a disk fault is never retried).
 
     Attributes:
-        forks: of the market, oldest first. In the store, the batch that starts a history also
+        forks: the forks of the log, oldest first. In the store, the batch that starts a history also
             spans the gap before it, so the stored ranges stay contiguous.
         unreadable_forks: why others are missing from `forks`, by `first_seq`. `Projections`
             replaces both together.
@@ -105,9 +131,9 @@ class History(Generic[R]):
         self._store = store
         self._make_record = make_record
         self._on_fault = on_fault
-        self.perpetuals = perpetuals = PerpetualKeys()
-        self._unwritten = Unwritten(lambda batch: [*index_keys(batch), *perpetuals.of(batch)])
-        self._recent: list[tuple[list[EventBatch], int]] = []
+        self.perpetuals = PerpetualKeys()
+        self._unwritten = Unwritten(partial(_all_keys, self.perpetuals))
+        self._recent: list[_RecentWrite] = []
         self._backlog_bytes = 0
         self._writer = background_thread("event-index")
         self._lock = asyncio.Lock()
@@ -131,27 +157,29 @@ class History(Generic[R]):
 
     def require_forks(self, seq: int) -> None:
         """Raise UnreadableRecord if an unreadable fork has skipped numbers after the event."""
-        for first_seq, why in self.unreadable_forks.items():
+        for first_seq, reason in self.unreadable_forks.items():
             if seq < first_seq - 1:
-                raise UnreadableRecord(why)
+                raise UnreadableRecord(reason)
 
     def refuse_lost(self, seq: int) -> None:
         """Refuse a reader whose last event was lost at a fork, or may be at an unreadable one."""
         self.require_forks(seq)
-        if fork := fork_of(self.forks, seq):
+        fork = fork_of(self.forks, seq)
+        if fork:
             raise HistoryDiverged(seq + 1, self.first_seq, self.last_seq, fork)
 
     def refuse_start(self, seq: int) -> None:
-        """As `refuse_lost`, and raise HistoryGone if `seq` is pruned or to come; 0 = from now."""
+        """Refuse a stream that starts at an event which is lost, pruned or to come; 0 = from now."""
         if seq:
             self.refuse_lost(seq - 1)
             if not self.first_seq <= seq <= self.last_seq + 1:
                 raise HistoryGone(seq, self.first_seq, self.last_seq)
 
     def begin_at(self, next_seq: int) -> None:
-        """The log before `next_seq` is not here: a snapshot stands for it. Before `start`.
+        """Start at `next_seq`, because a snapshot stands for the log before it.
 
-        What was stored before is dropped if events between it and `next_seq` are missing.
+        Call it before `start`. Stored events are dropped if there is a gap between them and
+        `next_seq`.
         """
         if self._store.last_seq + 1 < next_seq:
             self._store.clear()
@@ -160,11 +188,13 @@ class History(Generic[R]):
 
     def start(self) -> None:
         """Begin to write waiting batches, every SETTLE_PERIOD_S or SETTLE_BYTES."""
-        self._task = asyncio.get_running_loop().create_task(self._run(), name="history")
+        self._task = asyncio.get_running_loop().create_task(
+            self._write_periodically(), name="history"
+        )
 
     async def stop(self) -> None:
-        """Write what waits and end."""
-        async with self._lock:  # no write is under way: cancelling loses nothing
+        """Write the waiting batches, and end the storage thread."""
+        async with self._lock:  # No write is under way, so cancelling loses nothing.
             if self._task is not None:
                 cancel_until_done(self._task)
                 self._task = None
@@ -177,8 +207,9 @@ class History(Generic[R]):
             self.perpetuals.note(batch)
             self._unwritten.add(batch)
             self._backlog_bytes += len(batch.raw)
-            is_crash = batch.kinds & _LIQUIDATING.mask
-            if self._backlog_bytes >= (CRASH_SETTLE_BYTES if is_crash else SETTLE_BYTES):
+            has_liquidations = batch.kinds & _LIQUIDATING.mask
+            due_bytes = CRASH_SETTLE_BYTES if has_liquidations else SETTLE_BYTES
+            if self._backlog_bytes >= due_bytes:
                 self._due.set()
             self.last_seq = batch.head.last_seq
 
@@ -188,7 +219,7 @@ class History(Generic[R]):
         return self._backlog_bytes > BACKLOG_BYTES_MAX
 
     def refuse_when_behind(self) -> None:
-        """Raise Overloaded while it is behind."""
+        """Raise Overloaded while the index is too far behind."""
         if self.is_behind:
             raise Overloaded(
                 "EVENT_INDEX_BEHIND",
@@ -197,9 +228,9 @@ class History(Generic[R]):
             )
 
     async def settle(self) -> None:
-        """Return once every batch delivered before this call is in the store.
+        """Return once every batch that was delivered before this call is in the store.
 
-        A caller that gives up meanwhile ends its own waiting, never the write.
+        Cancelling the caller ends only its wait, never the write.
         """
         if self._unwritten:
             await asyncio.shield(self._write())
@@ -216,20 +247,21 @@ class History(Generic[R]):
             except asyncio.CancelledError:
                 raise
             except BaseException as error:
-                self._unwritten.drop(len(batches))  # never tried again: the log has them
+                # A failed write is never retried. A restart rebuilds the index from the log.
+                self._unwritten.drop(len(batches))
                 self._on_fault(error)
                 raise
             self._unwritten.drop(len(batches))
             self._backlog_bytes -= size
             written = [batch.undecoded() for batch in batches]
-            self._recent = [*self._recent, (written, size)][-RECENT_WRITES:]
-            while sum(held for _, held in self._recent) > RECENT_BYTES:
+            self._recent = [*self._recent, _RecentWrite(written, size)][-RECENT_WRITES:]
+            while sum(write.size for write in self._recent) > RECENT_BYTES:
                 del self._recent[0]
 
     def replayed(self, batches: list[EventBatch]) -> None:
-        """Write batches now, on the calling thread; for recovery, before `start`.
+        """Write batches now, on the calling thread. Recovery calls this before `start`.
 
-        Raises what the store raises; among it that a stored batch differs from its replay.
+        It raises what the store raises, such as that a stored batch differs from its replay.
         """
         for batch in batches:
             self.perpetuals.note(batch)
@@ -237,51 +269,61 @@ class History(Generic[R]):
         self.last_seq = max(self.last_seq, self._store.last_seq)
 
     def _append(self, batches: list[EventBatch]) -> None:
-        run: list[tuple[EventBatch, int, bytes]] = []
+        """Write batches to the store, in transactions of about WRITE_BYTES."""
+        transaction: list[_BatchToStore] = []
         size = 0
-        kept = self._kept(batches)
+        stored_payloads = self._stored_payloads(batches)
         for batch in paced(batches):
-            first = batch.previous_seq + 1
-            stored = kept.get(first)
-            payload = _form_of(batch.raw, stored)
+            first_seq = batch.previous_seq + 1
+            stored = stored_payloads.get(first_seq)
+            payload = _payload_for(batch.raw, stored)
             if payload == stored:
-                continue  # a replay met it again
-            run.append((batch, first, payload))
+                continue  # A replay has produced it again.
+            transaction.append(_BatchToStore(batch, first_seq, payload))
             size += len(payload)
             if size >= WRITE_BYTES:
-                self._store.append(self._records(run))
-                run, size = [], 0
-        self._store.append(self._records(run))
+                self._store.append(self._records(transaction))
+                transaction = []
+                size = 0
+        self._store.append(self._records(transaction))
 
-    def _records(self, run: list[tuple[EventBatch, int, bytes]]) -> list[R]:
+    def _records(self, transaction: list[_BatchToStore]) -> list[R]:
+        """The store's record of each batch, with the index keys that it owns."""
         group_bytes = index_groups.GROUP_BYTES if self.groups_keys else 0
-        keys: dict[int, list[tuple[bytes, bytes]]] = {}
-        batches = [one[0] for one in run]
-        stored = index_groups.grouped(batches, group_bytes)
+        batches = [item.batch for item in transaction]
+        index_records = index_groups.grouped(batches, group_bytes)
         if self.perpetuals.listed_at:
-            stored += index_groups.grouped_plain(paced(batches), group_bytes, self.perpetuals.of)
-        stored += [(len(run) - 1, KEY.pack(b"C", 0, last), ids) for last, ids in runs_of(batches)]
-        for place, key, value in paced(stored):
-            keys.setdefault(place, []).append((key, value))
-        make = self._make_record
-        return [
-            make(first, batch.head.last_seq, batch.head.log_index, payload, keys.get(place, ()))
-            for place, (batch, first, payload) in paced(enumerate(run))
-        ]
+            index_records += index_groups.grouped_plain(
+                paced(batches), group_bytes, self.perpetuals.of
+            )
+        last_place = len(batches) - 1
+        for last_order_id, accounts in runs_of(batches):
+            index_records.append((last_place, KEY.pack(b"C", 0, last_order_id), accounts))
+        keys_by_place: dict[int, list[tuple[bytes, bytes]]] = {}
+        for place, key, value in paced(index_records):
+            keys_by_place.setdefault(place, []).append((key, value))
+        records = []
+        for place, (batch, first_seq, payload) in paced(enumerate(transaction)):
+            head = batch.head
+            keys = keys_by_place.get(place, ())
+            records.append(
+                self._make_record(first_seq, head.last_seq, head.log_index, payload, keys)
+            )
+        return records
 
-    # What the store has of these batches, by first_seq: a replay meets them again.
-    def _kept(self, batches: list[EventBatch]) -> dict[int, bytes]:
-        kept: dict[int, bytes] = {}
+    def _stored_payloads(self, batches: list[EventBatch]) -> dict[int, bytes]:
+        """What the store already has of these batches, by first seq. A replay repeats batches."""
+        payloads: dict[int, bytes] = {}
         if batches:
             seq = max(batches[0].previous_seq + 1, self._store.first_seq)
-            last = min(batches[-1].head.last_seq, self._store.last_seq)
-            while seq <= last:
+            last_seq = min(batches[-1].head.last_seq, self._store.last_seq)
+            while seq <= last_seq:
                 for row in self._store.read_from(seq, READ_BYTES):
-                    kept[row.first_seq] = row.payload
+                    payloads[row.first_seq] = row.payload
                     seq = row.last_seq + 1
-        return kept
+        return payloads
 
-    async def _run(self) -> None:
+    async def _write_periodically(self) -> None:
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(SETTLE_PERIOD_S):
@@ -290,58 +332,66 @@ class History(Generic[R]):
             await self.settle()
 
     async def first_seq_from(self, log_index: int) -> int:
-        """The first stored event that this entry or a later one gave."""
+        """The first stored event of this log entry or a later one."""
         loop = asyncio.get_running_loop()
         return await loop.run_in_executor(self._writer, self._store.first_seq_from, log_index)
 
     async def forget_some(self, before: int) -> float:
-        """Drop some of the events below seq `before`, oldest first.
+        """Prune some of the events below the seq `before`, oldest first.
 
-        Returns how long the store was busy with it, seconds; 0 when none can go.
+        Returns for how many seconds the store was busy, or 0 if nothing could be pruned.
         """
 
         def drop() -> float:
-            first, began = self._store.first_seq, time.monotonic()
+            former_first_seq = self._store.first_seq
+            started_s = time.monotonic()
             self._store.delete_before(before, most=FORGET_BATCHES)
-            return time.monotonic() - began if self._store.first_seq > first else 0.0
+            if self._store.first_seq > former_first_seq:
+                return time.monotonic() - started_s
+            return 0.0
 
         return await asyncio.get_running_loop().run_in_executor(self._writer, drop)
 
     def read_from(self, seq: int, max_bytes: int = 0) -> list[EventBatch]:
         """Stored batches from the one that holds `seq` on, about READ_BYTES; [] at the end.
 
-        As all readers here it raises HistoryGone for what is dropped meanwhile.
+        Like all reads here, it raises HistoryGone for events that have been pruned.
         """
         return [EventBatch(unpack(row.payload)) for row in self._rows(seq, max_bytes or READ_BYTES)]
 
     def batches_from(self, seq: int, max_bytes: int = 0) -> list[EventBatch]:
-        """As `read_from`, with what waits; seq is at most `last_seq`. Event loop thread."""
+        """Written or unwritten batches from the one that holds `seq`, at most `last_seq`, on."""
         waiting = self._unwritten.read_from(seq, max_bytes or READ_BYTES)
         return waiting or self._recent_from(seq, max_bytes) or self.read_from(seq, max_bytes)
 
     def _recent_from(self, seq: int, max_bytes: int) -> list[EventBatch]:
-        for batches, _ in self._recent:
-            if self.first_seq <= seq <= batches[-1].head.last_seq:
-                return [one.undecoded() for one in page_from(batches, seq, max_bytes or READ_BYTES)]
+        for write in self._recent:
+            if self.first_seq <= seq <= write.batches[-1].head.last_seq:
+                page = page_from(write.batches, seq, max_bytes or READ_BYTES)
+                return [batch.undecoded() for batch in page]
         return []
 
     def unwritten_from(self, seq: int, max_bytes: int) -> list[EventBatch]:
-        """As `batches_from`, but [] unless `seq` is unwritten. The store may be closed."""
+        """Unwritten batches from the one that holds `seq` on, or []. The store may be closed."""
         return self._unwritten.read_from(seq, max_bytes) if seq <= self.last_seq else []
 
     def member_batches(self, member_id: int, seq: int, limit: int) -> list[int]:
-        """first_seq of batches that concern a member, from the one that may hold `seq`."""
+        """The first seqs of the batches that concern a member, from the one with `seq` on."""
         start = self.batch_at(seq).head.first_seq if seq <= self.last_seq else seq
         rows = self.scan(b"M", member_id, start, limit)
-        self._refuse_gone(seq)  # again: what was dropped meanwhile would be a gap without a sign
+        # Check again, because batches that were pruned during the scan would leave a silent gap.
+        self._refuse_gone(seq)
         return [first_seq for first_seq, _ in rows]
 
     def day_ends(self, seq: int, limit: int) -> list[int]:
-        """first_seq of batches that end a trading day, from `seq` on; none that 0.2.0 indexed."""
+        """The first seqs of the batches from `seq` on that end a trading day.
+
+        Release 0.2.0 did not index them.
+        """
         return [first_seq for first_seq, _ in self.scan(b"D", 0, seq, limit)]
 
     def batches_before(self, kind: bytes, number: int, seq: int, limit: int) -> list[int]:
-        """first_seq of batches under "M" or "A" that begin below `seq`, newest first."""
+        """The first seqs below `seq` of a member's ("M") or account's ("A") batches, descending."""
         if seq < 1:
             return []
         rows = self.scan(kind, number, seq - 1, limit, reverse=True)
@@ -352,10 +402,9 @@ class History(Generic[R]):
         return self.batches_from(first_seq, 1)[0]
 
     def trade_starts(self, instrument_id: int, before_trade_id: int, limit: int) -> list[int]:
-        """Where trades of an instrument with trade_id < the bound are, newest first.
+        """The seq of an instrument's first trade in each batch below a trade id, newest first.
 
-        A seq for each batch that has some, that of the first; several of a batch where it was
-        written before there was one key for all of them.
+        An older index has a key for every trade, and then gives several seqs for one batch.
         """
         if before_trade_id < 1:
             return []
@@ -363,33 +412,37 @@ class History(Generic[R]):
         return [SEQ_VALUE.unpack(value)[0] for _, value in rows]
 
     def order_batches(self, page: int, seq: int, limit: int) -> list[tuple[int, bytes]]:
-        """first_seq and marked ids of the batches from `seq` on that mark a page of orders."""
+        """The first seq and the marked ids of each batch from `seq` on that marks a page of ids."""
         return self.scan(b"O", page, seq, limit)
 
     def order_accounts(self, order_id: int, limit: int) -> list[Run]:
-        """The accounts of the orders from an id on: `limit` stored runs, or those that wait."""
+        """The accounts of the orders from an id on: `limit` stored runs, or else the unwritten."""
         return self.scan(b"C", 0, order_id, limit) or list(runs_of(self._unwritten.all()))
 
     def retiring_batch(self, trade_id: int) -> EventBatch | None:
         """The only batch that can hold the record of a retired trade."""
         rows = self.scan(b"X", 0, trade_id, 1, reverse=True)
-        return self.batch_at(SEQ_VALUE.unpack(rows[0][1])[0]) if rows else None
+        if not rows:
+            return None
+        _, value = rows[0]
+        (first_seq,) = SEQ_VALUE.unpack(value)
+        return self.batch_at(first_seq)
 
     def revisions(self, instrument_id: int, oldest: int, newest: int) -> dict[int, Revision]:
         """Busts and corrections of an instrument's trades `oldest` .. `newest`, by id."""
-        found: dict[int, Revision] = {}
+        revisions: dict[int, Revision] = {}
         while oldest <= newest:
             rows = self.scan(b"R", instrument_id, oldest, _REVISIONS_READ)
             for trade_id, value in rows:
                 if trade_id <= newest:
-                    found[trade_id] = Revision(*REVISED_VALUE.unpack(value))
+                    revisions[trade_id] = Revision(*REVISED_VALUE.unpack(value))
                 oldest = trade_id + 1
             if len(rows) < _REVISIONS_READ:
                 break
-        return found
+        return revisions
 
-    # Readers ask only for what is there; whatever the store refuses then is damage (I11): final.
     def _rows(self, seq: int, max_bytes: int) -> Sequence[R]:
+        """Read from the store. Any failure but pruning means damage, and stops the node (I11)."""
         if seq > self._store.last_seq:
             return []
         self._refuse_gone(seq)
@@ -407,14 +460,16 @@ class History(Generic[R]):
     def scan(
         self, kind: bytes, owner: int, start: int, limit: int, *, reverse: bool = False
     ) -> list[tuple[int, bytes]]:
-        """The last number and the value of the keys of a kind and owner, from `start` on."""
-        first = KEY.pack(kind, owner, start)
+        """The keys of one kind and owner from `start` on, as pairs of number and value."""
+        first_key = KEY.pack(kind, owner, start)
         try:
-            found = index_groups.scan(self._store, first, limit, reverse=reverse)
+            values_by_key = index_groups.scan(self._store, first_key, limit, reverse=reverse)
         except BaseException as error:
             self._on_fault(error)
             raise
-        # What is being written now may be in both.
-        found |= self._unwritten.scan(first[:KEY_OWNER_BYTES], first, limit, reverse=reverse)
-        rows = sorted(found.items(), reverse=reverse)[:limit]
-        return [(KEY.unpack(key)[2], value) for key, value in rows]
+        # A batch that is being written may be in both, so the keys are merged.
+        values_by_key |= self._unwritten.scan(
+            first_key[:KEY_OWNER_BYTES], first_key, limit, reverse=reverse
+        )
+        rows = sorted(values_by_key.items(), reverse=reverse)[:limit]
+        return [(number_in(key), value) for key, value in rows]

@@ -1,4 +1,4 @@
-"""A range of the event history as one digest, so that two nodes are compared by bisection."""
+"""Digest a range of the event index, so that two nodes can find a difference by bisection."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ _INDEX = struct.Struct("<Q")
 
 
 class RangeDigest(NamedTuple):
-    """Of the batches whose first event is in a range.
+    """The digest of the event batches whose first event is in a range, for comparing two nodes.
 
     Attributes:
         digest: xxh3_128 over u64 log index and raw batch, one after the other.
         batch_count: how many there are.
-        first_log_index, last_log_index: of those; 0 = none.
+        first_log_index, last_log_index: of those batches; 0 if there is none.
         only: raw bytes of the batch, if there is exactly one.
     """
 
@@ -36,20 +36,22 @@ def range_digest(
     """Digest what is stored of start_seq..end_seq, inclusive.
 
     Args:
-        read_from: some stored batches from the one that holds a seq on; [] at the end.
+        read_from: returns some stored batches from the one that holds a seq on; [] at the end.
         start_seq, end_seq: event sequence numbers, from 1.
     """
     hasher = xxhash.xxh3_128()
-    count = first = last = 0
-    only = b""
+    count = 0
+    first_log_index = 0
+    last_log_index = 0
+    only_batch = b""
     for batch in _batches(read_from, start_seq, end_seq):
         hasher.update(_INDEX.pack(batch.head.log_index))
         hasher.update(batch.raw)
         count += 1
-        first = first or batch.head.log_index
-        last = batch.head.log_index
-        only = batch.raw if count == 1 else b""
-    return RangeDigest(hasher.digest(), count, first, last, only)
+        first_log_index = first_log_index or batch.head.log_index
+        last_log_index = batch.head.log_index
+        only_batch = batch.raw if count == 1 else b""
+    return RangeDigest(hasher.digest(), count, first_log_index, last_log_index, only_batch)
 
 
 def _batches(

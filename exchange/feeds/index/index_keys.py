@@ -7,7 +7,7 @@
 | "R" instrument_id u32 trade_id u64, big-endian     | exec_type u8,  | what became of a trade, |
 |                                                    | price, qty i64 | bust or last correction |
 | "M" member_id u32 first_seq of the batch u64       | empty          | batches of a member     |
-| "A" account_id u32 first_seq of the batch u64      | empty          | what moved it but trades|
+| "A" account_id u32 first_seq of the batch u64      | empty          | its other changes       |
 | "O" page of order ids u32, first_seq u64           | ids, u16 each  | `order_marks.py`        |
 | "C" 0 u32, last of consecutive order ids u64       | accounts, u32  | `order_accounts.py`     |
 | "X" 0 u32, first trade id that it retires u64      | first_seq u64  | records of old trades   |
@@ -39,7 +39,7 @@ from exchange.model.wire.codec import RECORD_HEAD_SIZE, event_spans
 
 KEY = struct.Struct(">cIQ")
 KEY_OWNER_BYTES = 5
-"""Bytes of a key that say whose it is: the letter and the first number."""
+"""The length of a key's prefix, which has its kind and its owner."""
 
 SEQ_VALUE = struct.Struct(">Q")
 REVISED_VALUE = struct.Struct(">Bqq")
@@ -48,23 +48,29 @@ EXEC_TYPES: dict[type, ExecType] = {
     TradeBusted: ExecType.TRADE_CANCEL,
     TradeCorrected: ExecType.TRADE_CORRECT,
 }
-"""FIX 150 of what is told of a trade."""
+"""The ExecType (FIX 150) with which each kind of trade event is published."""
 
 _RARE = kinds_of(TradeBusted, TradeCorrected, TradingDayChanged)
 
 MOVES = kinds_of(
-    *(Trade, TradeBusted, TradeCorrected, TradeFees),
-    *(CashAdjusted, PositionAdjusted, VariationSettled),
+    Trade, TradeBusted, TradeCorrected, TradeFees, CashAdjusted, PositionAdjusted, VariationSettled
 )
-"""Events that move accounts: those of which `accounts_of` names one."""
+"""The events that change balances, which are those for which `accounts_of` names an account."""
 
 
 class Revision(NamedTuple):
-    """What a trade is after a bust or a correction: TRADE_CANCEL or TRADE_CORRECT."""
+    """The state of a trade after a bust (TRADE_CANCEL) or a correction (TRADE_CORRECT)."""
 
     exec_type: int
     price: int
     qty: int
+
+
+def number_in(key: bytes) -> int:
+    """The number at the end of a key, which orders the keys of one kind and owner."""
+    number: int
+    _kind, _owner, number = KEY.unpack(key)
+    return number
 
 
 def accounts_of(event: Event) -> tuple[int, ...]:
@@ -112,14 +118,14 @@ def rare_keys(batch: EventBatch) -> IndexKeys:
     """The "R" and "D" keys of a batch."""
     if not batch.kinds & _RARE.mask:
         return ()
-    found: dict[bytes, bytes] = {}
+    values_by_key: dict[bytes, bytes] = {}
     for _, _, event in batch.of_kinds(_RARE):
         if isinstance(event, TradeBusted | TradeCorrected):
             key = KEY.pack(b"R", event.instrument_id, event.trade_id)
-            found[key] = REVISED_VALUE.pack(EXEC_TYPES[type(event)], event.price, event.qty)
+            values_by_key[key] = REVISED_VALUE.pack(EXEC_TYPES[type(event)], event.price, event.qty)
         else:
-            found[KEY.pack(b"D", 0, batch.head.first_seq)] = b""
-    return list(found.items())
+            values_by_key[KEY.pack(b"D", 0, batch.head.first_seq)] = b""
+    return list(values_by_key.items())
 
 
 def retired_trades(batch: EventBatch) -> Iterator[tuple[int, int]]:
@@ -129,4 +135,5 @@ def retired_trades(batch: EventBatch) -> Iterator[tuple[int, int]]:
             continue
         if kind != EventKind.TRADES_RETIRED:
             return
-        yield struct.unpack_from("<Q", batch.raw, offset + RECORD_HEAD_SIZE)[0], offset
+        (first_trade_id,) = struct.unpack_from("<Q", batch.raw, offset + RECORD_HEAD_SIZE)
+        yield first_trade_id, offset

@@ -25,29 +25,33 @@ def runs_of(batches: Sequence[EventBatch]) -> Iterator[Run]:
     """The orders that consecutive batches accept. Their ids rise, and jump at a fork."""
     ids, accounts = columns(batches, Accepted, "order.order_id", "order.account_id").values()
     start = 0
-    while places := range(start, min(start + RUN_ORDERS, len(ids))):
-        end = start + bisect_right(places, ids[start] - start, key=lambda at: ids[at] - at)
+    while start < len(ids):
+        places = range(start, min(start + RUN_ORDERS, len(ids)))
+        # Consecutive ids all have the same distance from their place, and it grows at a jump.
+        run_length = bisect_right(places, ids[start] - start, key=lambda place: ids[place] - place)
+        end = start + run_length
         yield ids[end - 1], bytes(accounts[start:end])
         start = end
 
 
 def search(runs: Iterable[Run], account_id: int, after: int, limit: int) -> tuple[list[int], int]:
-    """The ids of an account's next orders, and the id up to which there is no other.
+    """The ids of an account's orders above `after`, and the id up to which there is no other.
 
     The search stops at the first id that the runs do not cover.
     """
-    found: list[int] = []
-    wanted, width = _ACCOUNT.pack(account_id), _ACCOUNT.size
-    for last, accounts in runs:
-        first = last + 1 - len(accounts) // width
-        if first > after + 1:
+    order_ids: list[int] = []
+    account_bytes = _ACCOUNT.pack(account_id)
+    width = _ACCOUNT.size
+    for last_id, accounts in runs:
+        first_id = last_id + 1 - len(accounts) // width
+        if first_id > after + 1:
             break
-        at = (after + 1 - first) * width
-        while (at := accounts.find(wanted, at)) >= 0:
-            if at % width == 0:
-                found.append(first + at // width)
-                if len(found) == limit:
-                    return found, found[-1]
-            at += 1
-        after = max(after, last)
-    return found, after
+        offset = accounts.find(account_bytes, (after + 1 - first_id) * width)
+        while offset >= 0:
+            if offset % width == 0:  # Any other match straddles two accounts.
+                order_ids.append(first_id + offset // width)
+                if len(order_ids) == limit:
+                    return order_ids, order_ids[-1]
+            offset = accounts.find(account_bytes, offset + 1)
+        after = max(after, last_id)
+    return order_ids, after

@@ -21,7 +21,10 @@ KEYS_A_PAGE = 5000
 
 
 class Span(NamedTuple):
-    """One page of a period, both ends included. `after` is the last key of the page before."""
+    """A request for one page of a period's funding rates or income. Both ends are included.
+
+    `after` is the last key of the page before.
+    """
 
     start_ns: int
     end_ns: int
@@ -31,23 +34,29 @@ class Span(NamedTuple):
 
 
 class PerpetualHistory:
-    """Each method returns rows, and the `after` of the next page or 0. Event loop thread."""
+    """Pages through perpetuals' funding rates and accounts' income in the event index.
+
+    Each method returns rows, and the `after` of the next page or 0. Event loop thread only.
+    """
 
     def __init__(self, history: History[Any], turns: Turns) -> None:
-        self._history, self._turns = history, turns
+        self._history = history
+        self._scheduler = turns
 
     async def funding_rates(
         self, instrument_id: int, span: Span
     ) -> tuple[list[tuple[int, FundingRow]], int]:
         """The fundings of a perpetual, each with its time."""
-        first = span.end_ns if span.newest_first else span.start_ns
-        found = islice(self._walk(keys.FUNDING, instrument_id, first, span), span.size)
+        first_ns = span.end_ns if span.newest_first else span.start_ns
+        stored_rows = islice(self._walk(keys.FUNDING, instrument_id, first_ns, span), span.size)
         rows = [
             (ts_ns, FundingRow(*numbers_of(value)))
-            for ts_ns, value in await self._turns.read(found)
+            for ts_ns, value in await self._scheduler.read(stored_rows)
             if span.start_ns <= ts_ns <= span.end_ns
         ]
-        after = rows[-1][0] if len(rows) == span.size else 0
+        after = 0
+        if len(rows) == span.size:
+            after, _ = rows[-1]
         self._refuse_gap(instrument_id, span, after)
         return rows, after
 
@@ -61,21 +70,25 @@ class PerpetualHistory:
             nonlocal after
             letters = [keys.letter_of(kind)] if kind else [keys.OF_TRADES, keys.OTHER]
             walks = [
-                self._walk(x, account_id, self._first(x, account_id, span), span) for x in letters
+                self._walk(letter, account_id, self._first(letter, account_id, span), span)
+                for letter in letters
             ]
             count = 0
-            for seen, (seq, value) in enumerate(merge(*walks, reverse=span.newest_first), 1):
+            for examined, (seq, value) in enumerate(merge(*walks, reverse=span.newest_first), 1):
                 row = Income(*numbers_of(value))
                 if not span.start_ns <= row.ts_ns <= span.end_ns:
                     return
-                fits = instrument_id in {0, row.instrument_id} and kind in {0, row.kind}
-                count += fits
-                yield (seq, row) if fits else None
-                if count == span.size or seen == KEYS_A_PAGE:
+                is_match = instrument_id in {0, row.instrument_id} and kind in {0, row.kind}
+                if is_match:
+                    count += 1
+                    yield seq, row
+                else:
+                    yield None  # The read scheduler can pause here.
+                if count == span.size or examined == KEYS_A_PAGE:
                     after = seq
                     return
 
-        rows = await self._turns.read(matching())
+        rows = await self._scheduler.read(matching())
         self._refuse_gap(instrument_id, span, after)
         return rows, after
 
@@ -84,32 +97,47 @@ class PerpetualHistory:
 
         def time_from(seq: int) -> int:
             rows = self._history.scan(letter, account_id, seq, 1)
-            return Income(*numbers_of(rows[0][1])).ts_ns if rows else TIMESTAMP_MAX_NS
+            if not rows:
+                return TIMESTAMP_MAX_NS
+            _, value = rows[0]
+            return Income(*numbers_of(value)).ts_ns
 
         seqs = range(self._history.last_seq + 1)
         if not span.newest_first:
-            return span.start_ns and bisect_left(seqs, span.start_ns, key=time_from)
+            return bisect_left(seqs, span.start_ns, key=time_from) if span.start_ns else 0
         if span.end_ns == TIMESTAMP_MAX_NS:
             return seqs[-1]
         return bisect_left(seqs, span.end_ns + 1, key=time_from) - 1
 
-    def _walk(self, letter: bytes, owner: int, at: int, span: Span) -> Iterator[tuple[int, bytes]]:
+    def _walk(
+        self, letter: bytes, owner: int, number: int, span: Span
+    ) -> Iterator[tuple[int, bytes]]:
+        """The numbers and values of one kind and owner, from `number` or the next page on."""
         step = -1 if span.newest_first else 1
         if span.after:
-            at = (min if span.newest_first else max)(at, span.after + step)
-        while at >= 0:
-            rows = self._history.scan(letter, owner, at, KEYS_AT_ONCE, reverse=span.newest_first)
+            next_page = span.after + step
+            number = min(number, next_page) if span.newest_first else max(number, next_page)
+        while number >= 0:
+            rows = self._history.scan(
+                letter, owner, number, KEYS_AT_ONCE, reverse=span.newest_first
+            )
             yield from rows
-            at = rows[-1][0] + step if len(rows) == KEYS_AT_ONCE else -1
+            if len(rows) < KEYS_AT_ONCE:
+                return
+            last_number, _ = rows[-1]
+            number = last_number + step
 
     def _refuse_gap(self, instrument_id: int, span: Span, after: int) -> None:
-        """Checked after reading, since old events may be dropped meanwhile."""
+        """Refuse a page whose period reaches into pruned events.
+
+        This is checked after reading, since events may be pruned meanwhile.
+        """
         history = self._history
         if history.first_seq == 1 or (span.newest_first and after):
             return
-        concerned = [instrument_id] if instrument_id else history.perpetuals.listed_at
-        if all(history.scan(keys.LISTING, number, 0, 1) for number in concerned):
-            return
+        perpetual_ids = [instrument_id] if instrument_id else history.perpetuals.listed_at
+        if all(history.scan(keys.LISTING, perpetual_id, 0, 1) for perpetual_id in perpetual_ids):
+            return  # The index reaches back to their listing, so nothing of theirs is pruned.
         oldest = history.batches_from(history.first_seq, 1)
         since_ns = oldest[0].head.ts_ns + 1 if oldest else TIMESTAMP_MAX_NS
         if span.start_ns < since_ns:

@@ -26,11 +26,15 @@ from exchange.model.event import Event, Trade
 from exchange.model.money.perpetual import FundingFixed, IncomeKind, MarginMoved, PerpetualChanged
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected, TradeFees, VariationSettled
 
-LISTING, FUNDING, OF_TRADES, OTHER = b"L", b"F", b"P", b"W"
+LISTING = b"L"
+FUNDING = b"F"
+OF_TRADES = b"P"
+OTHER = b"W"
 
 _TERMS = kinds_of(PerpetualChanged)
 _RARE = (PerpetualChanged, FundingFixed, MarginMoved, VariationSettled, TradeBusted, TradeCorrected)
-_WITHOUT_TRADES, _WITH_TRADES = kinds_of(*_RARE), kinds_of(*_RARE, TradeFees)
+_WITHOUT_TRADES = kinds_of(*_RARE)
+_WITH_TRADES = kinds_of(*_RARE, TradeFees)
 _REVISIONS = kinds_of(TradeBusted, TradeCorrected)
 
 
@@ -45,7 +49,7 @@ class Income(NamedTuple):
 
 
 class FundingRow(NamedTuple):
-    """One funding, as in `FundingFixed`."""
+    """A perpetual's funding rate, mark and open interest at one funding time."""
 
     rate: int
     mark: int
@@ -53,6 +57,8 @@ class FundingRow(NamedTuple):
 
 
 class _Trade(NamedTuple):
+    """A trade's position in its batch and its ids, by which later fees and P&L are attributed."""
+
     seq: int
     command_no: int
     trade_id: int
@@ -74,7 +80,9 @@ def _value(row: Iterable[int]) -> bytes:
 
 
 class PerpetualKeys:
-    """Knows the perpetuals, since a trade's events do not say that they concern one.
+    """Computes the event index's keys for perpetuals: their listings, funding rates and income.
+
+    It tracks which instruments are perpetuals, since a trade's events do not say so.
 
     Attributes:
         listed_at: by instrument id, the seq that made it a perpetual; 0 = before the snapshot.
@@ -85,12 +93,13 @@ class PerpetualKeys:
 
     def load(self, engine: Engine) -> None:
         """Add the perpetuals of a restored engine."""
-        for listed in (view.instrument for view in engine.instruments()):
+        for view in engine.instruments():
+            listed = view.instrument
             if listed.asset_class == AssetClass.FUTURE and engine.perpetual(listed.instrument_id):
                 self.listed_at.setdefault(listed.instrument_id, 0)
 
     def note(self, batch: EventBatch) -> None:
-        """Add those that a batch lists. It must precede `of` for that batch."""
+        """Add the perpetuals that a batch lists. Call it before `of` for that batch."""
         for seq, _, event in batch.of_kinds(_TERMS):
             if isinstance(event, PerpetualChanged):
                 self.listed_at.setdefault(event.terms.instrument_id, seq)
@@ -99,61 +108,83 @@ class PerpetualKeys:
         """The keys and values of a batch. Any thread."""
         if not self.listed_at:
             return []
-        trades = any(number in self.listed_at for _, number, _ in batch.overview.concerned.trades)
-        keys = []
-        made = (
-            [*map(_Trade._make, event_columns.rows([batch], Trade, *_Trade._fields))]
-            if trades
-            else []
-        )
-        revised = {  # the P&L of a bust or correction comes before its event
-            command: event.trade_id
-            for _, command, event in batch.of_kinds(_REVISIONS)
+        traded_ids = (instrument_id for _, instrument_id, _ in batch.overview.concerned.trades)
+        has_trades = any(instrument_id in self.listed_at for instrument_id in traded_ids)
+        trades = []
+        if has_trades:
+            trades = [_Trade(*row) for row in event_columns.rows([batch], Trade, *_Trade._fields)]
+        # The P&L of a bust or correction comes before its event, so find those trades first.
+        revised_trade_ids = {
+            command_no: event.trade_id
+            for _, command_no, event in batch.of_kinds(_REVISIONS)
             if isinstance(event, TradeBusted | TradeCorrected)
         }
-        for seq, command, event in batch.of_kinds(_WITH_TRADES if trades else _WITHOUT_TRADES):
+        keys = []
+        kinds = _WITH_TRADES if has_trades else _WITHOUT_TRADES
+        for seq, command_no, event in batch.of_kinds(kinds):
             match event:
                 case PerpetualChanged(terms=terms) if self.listed_at[terms.instrument_id] == seq:
                     keys.append((KEY.pack(LISTING, terms.instrument_id, seq), b""))
                 case FundingFixed():
-                    value = _value(FundingRow(event.rate, event.mark, event.open_interest))
-                    keys.append(
-                        (KEY.pack(FUNDING, event.instrument_id, event.funding_ts_ns), value)
-                    )
+                    key = KEY.pack(FUNDING, event.instrument_id, event.funding_ts_ns)
+                    funding = FundingRow(event.rate, event.mark, event.open_interest)
+                    keys.append((key, _value(funding)))
                 case _:
-                    before = bisect_left(made, (seq,))
-                    is_own = before and made[before - 1].command_no == command
-                    last = made[before - 1] if is_own else None
-                    rows = _income(event, batch.head.ts_ns, last, revised.get(command, 0))
+                    trade = _last_trade_before(trades, seq, command_no)
+                    revised_id = revised_trade_ids.get(command_no, 0)
+                    incomes = _income(event, batch.head.ts_ns, trade, revised_id)
                     keys += [
-                        (KEY.pack(letter_of(row.kind), account_id, seq), _value(row))
-                        for account_id, row in rows.items()
-                        if row.amount and self.listed_at.get(row.instrument_id, seq) < seq
+                        (KEY.pack(letter_of(income.kind), account_id, seq), _value(income))
+                        for account_id, income in incomes.items()
+                        if income.amount and self._was_perpetual(income.instrument_id, seq)
                     ]
         return keys
 
+    def _was_perpetual(self, instrument_id: int, seq: int) -> bool:
+        return self.listed_at.get(instrument_id, seq) < seq
 
-def _income(event: Event, ts_ns: int, trade: _Trade | None, revised: int) -> dict[int, Income]:
-    """By account. `trade` is the last one that the command made, and `revised` one it changed."""
+
+def _last_trade_before(trades: list[_Trade], seq: int, command_no: int) -> _Trade | None:
+    """The last trade before an event, if the same command made it."""
+    earlier_count = bisect_left(trades, (seq,))
+    if earlier_count and trades[earlier_count - 1].command_no == command_no:
+        return trades[earlier_count - 1]
+    return None
+
+
+def _income(event: Event, ts_ns: int, trade: _Trade | None, revised_id: int) -> dict[int, Income]:
+    """The income that an event brings, by account.
+
+    `trade` is the last trade that the event's command made, and `revised_id` that of a trade which
+    the command busted or corrected.
+    """
     match event:
-        case MarginMoved(isolated=0, instrument_id=number):
-            return {event.account_id: Income(ts_ns, number, IncomeKind.TRANSFER, event.amount, 0)}
-        case VariationSettled(instrument_id=number):
+        case MarginMoved(isolated=0, instrument_id=instrument_id):
+            income = Income(ts_ns, instrument_id, IncomeKind.TRANSFER, event.amount, trade_id=0)
+            return {event.account_id: income}
+        case VariationSettled(instrument_id=instrument_id):
             kind = event.cause or IncomeKind.REALISED_PNL
-            cause_id = trade.trade_id if trade else revised
-            trade_id = 0 if event.cause or event.qty else cause_id
-            return {event.account_id: Income(ts_ns, number, kind, event.amount, trade_id)}
+            trade_id = 0
+            is_of_closing_trade = not (event.cause or event.qty)
+            if is_of_closing_trade:
+                trade_id = trade.trade_id if trade else revised_id
+            return {event.account_id: Income(ts_ns, instrument_id, kind, event.amount, trade_id)}
         case TradeFees() if trade:
-            number, amounts = trade.instrument_id, (-event.buy_fee, -event.sell_fee)
-        case TradeBusted(instrument_id=number):
-            amounts = event.buy_fee, event.sell_fee
-        case TradeCorrected(instrument_id=number):
-            amounts = event.former_buy_fee - event.buy_fee, event.former_sell_fee - event.sell_fee
+            instrument_id = trade.instrument_id
+            to_buyer = -event.buy_fee
+            to_seller = -event.sell_fee
+        case TradeBusted(instrument_id=instrument_id):
+            to_buyer = event.buy_fee
+            to_seller = event.sell_fee
+        case TradeCorrected(instrument_id=instrument_id):
+            to_buyer = event.former_buy_fee - event.buy_fee
+            to_seller = event.former_sell_fee - event.sell_fee
         case _:
             return {}
     buyer, seller = accounts_of(event)
-    sides = {buyer: sum(amounts)} if buyer == seller else {buyer: amounts[0], seller: amounts[1]}
+    amounts = {buyer: to_buyer}
+    amounts[seller] = amounts.get(seller, 0) + to_seller  # One account can be on both sides.
     return {
-        account_id: Income(ts_ns, number, IncomeKind.FEE, amount, event.trade_id)
-        for account_id, amount in sides.items()
+        account_id: Income(ts_ns, instrument_id, IncomeKind.FEE, amount, event.trade_id)
+        for account_id, amount in amounts.items()
     }

@@ -9,7 +9,7 @@ IndexKeys = Sequence[tuple[bytes, bytes]]
 
 
 class BatchRecord(Protocol):
-    """One stored batch: its place in the event sequence and its raw bytes."""
+    """One event batch in the event store: its range of sequence numbers and its raw bytes."""
 
     @property
     def first_seq(self) -> int:
@@ -31,7 +31,7 @@ MakeRecord = Callable[[int, int, int, bytes, IndexKeys], R]
 
 
 class EventStore(Protocol[R]):
-    """Durable event batches by sequence number. One writer thread; any thread reads."""
+    """The durable store of event batches and their index keys. One thread writes; any reads."""
 
     @property
     def first_seq(self) -> int:
@@ -42,10 +42,10 @@ class EventStore(Protocol[R]):
         """Newest event stored; 0 when there is none."""
 
     def append(self, batches: Sequence[R], /) -> None:
-        """Store batches that follow each other without gap, in one transaction.
+        """Store consecutive batches in one transaction.
 
-        A batch that is stored already must be the same to the byte, else the replay differs from
-        the run before and an error is raised.
+        A batch that is already stored must be equal byte for byte. Otherwise the replay differs
+        from the run before, and an error is raised.
         """
 
     def read_from(self, seq: int, max_bytes: int, /) -> Sequence[R]:
@@ -60,7 +60,7 @@ class EventStore(Protocol[R]):
         """The first stored event of that entry or a later one; `last_seq + 1` if there is none."""
 
     def delete_before(self, seq: int, /, *, most: int = 0) -> None:
-        """Drop batches that end before `seq`, so many at most (0 = all); the newest one stays."""
+        """Drop up to `most` batches (0 = all) that end before `seq`. The newest one stays."""
 
     def clear(self) -> None:
         """Drop everything; the next batch may have any first_seq."""

@@ -1,6 +1,6 @@
-"""Orders and trades that have left the engine, read from the event index.
+"""Find orders and trades that have left the engine in the event index.
 
-What retention has dropped is not found. Event loop thread only.
+What retention has pruned is not found. Event loop thread only.
 """
 
 from __future__ import annotations
@@ -31,44 +31,57 @@ _KEYS_AT_ONCE = 128
 
 
 class RetiredWork:
-    """Looks up retired orders and trades in slices that do not hold up order entry."""
+    """Looks up finished orders and trades that have left the engine, in the event index.
+
+    It reads in slices that do not delay order entry. Its generators yield None wherever the read
+    scheduler may pause.
+    """
 
     def __init__(self, history: History[Any], turns: Turns) -> None:
         self._history = history
-        self._turns = turns
+        self._scheduler = turns
 
     async def orders(self, order_ids: Iterable[int]) -> dict[int, OrderView]:
-        """The final state of those of the orders that are finished, by order id."""
+        """The final state of the finished ones among these orders, by order id."""
         pages: defaultdict[int, set[int]] = defaultdict(set)
         for order_id in order_ids:
             pages[order_id // PAGE_IDS].add(order_id % PAGE_IDS)
         rows = (row for page, slots in pages.items() for row in self._finished(page, slots))
-        return {view.order.order_id: view for view in await self._turns.read(rows)}
+        return {view.order.order_id: view for view in await self._scheduler.read(rows)}
 
-    def _finished(self, page: int, wanted: set[int]) -> Iterator[OrderView | None]:
-        begun: dict[int, OrderView] = {}
+    def _finished(self, page: int, wanted_slots: set[int]) -> Iterator[OrderView | None]:
+        """The final state of the finished orders in some slots of one page of order ids."""
+        views: dict[int, OrderView] = {}
         seq = 0
         while rows := self._history.order_batches(page & PAGE_MASK, seq, _KEYS_AT_ONCE):
-            seq = rows[-1][0] + 1
+            last_batch_seq, _ = rows[-1]
+            seq = last_batch_seq + 1
             for first_seq, slots in rows:
                 yield None
-                if not wanted.isdisjoint(memoryview(slots).cast("H")):
+                if not wanted_slots.isdisjoint(memoryview(slots).cast("H")):
                     with suppress(HistoryGone):
-                        yield from _fold(self._history.batch_at(first_seq), page, wanted, begun)
-        yield from (view for view in begun.values() if not view.order.leaves_qty)
+                        yield from _update_views(
+                            self._history.batch_at(first_seq), page, wanted_slots, views
+                        )
+        yield from (view for view in views.values() if not view.order.leaves_qty)
 
     async def rejected(self, member_id: int, key: int, time_ms: int) -> OrderView | None:
         """A new order that was rejected in a given millisecond, by the `id_key` of its id."""
         with suppress(HistoryGone):
-            for view in await self._turns.read(self._rejections(time_ms)):
-                name = view.order.member_id, view.order.cl_ord_id, view.order.id_scope
-                if name[0] == member_id and key in {id_key(*name), former_id_key(*name)}:
+            for view in await self._scheduler.read(self._rejections(time_ms)):
+                order = view.order
+                client_id = order.member_id, order.cl_ord_id, order.id_scope
+                if order.member_id != member_id:
+                    continue
+                if key in {id_key(*client_id), former_id_key(*client_id)}:
                     return view
         return None
 
     def _rejections(self, time_ms: int) -> Iterator[OrderView | None]:
+        """The new orders that were rejected in one millisecond, which it finds by bisection."""
         history = self._history
-        seq, end = history.first_seq, history.last_seq + 1
+        seq = history.first_seq
+        end = history.last_seq + 1
         while seq < end:
             batch = history.batch_at((seq + end) // 2)
             if batch.head.ts_ns // NS_PER_MS < time_ms:
@@ -78,7 +91,8 @@ class RetiredWork:
             yield None
         while seq <= history.last_seq:
             batch = history.batch_at(seq)
-            ts_ns, seq = batch.head.ts_ns, batch.head.last_seq + 1
+            ts_ns = batch.head.ts_ns
+            seq = batch.head.last_seq + 1
             if ts_ns // NS_PER_MS > time_ms:
                 return
             yield None
@@ -96,24 +110,32 @@ class RetiredWork:
     def trade(self, trade_id: int) -> TradeRecord | None:
         """A trade as it stood when it was retired."""
         with suppress(HistoryGone):
-            if batch := self._history.retiring_batch(trade_id):
-                offset = max(at for first, at in retired_trades(batch) if first <= trade_id)
+            batch = self._history.retiring_batch(trade_id)
+            if batch:
+                offset = max(at for first_id, at in retired_trades(batch) if first_id <= trade_id)
                 event = event_at(batch.raw, offset)
                 if isinstance(event, TradesRetired):
-                    return next((one for one in event.trades if one.trade_id == trade_id), None)
+                    matches = (trade for trade in event.trades if trade.trade_id == trade_id)
+                    return next(matches, None)
         return None
 
     async def complete_retries(self, batch: EventBatch) -> EventBatch:
         """A copy of a batch for answers, with a full `Repeated` for each `RetiredRetry`."""
-        rows = await self._turns.read(newest_first(batch, RETIRED_RETRIES))
-        retries = [(seq, no, event) for seq, no, event in rows if isinstance(event, RetiredRetry)]
+        rows = await self._scheduler.read(newest_first(batch, RETIRED_RETRIES))
+        retries = [
+            (seq, command_no, event)
+            for seq, command_no, event in rows
+            if isinstance(event, RetiredRetry)
+        ]
         views = await self.orders(event.order.order_id for _, _, event in retries)
-        head, raw = batch.head, batch.raw
+        head = batch.head
+        raw = batch.raw
         records = [raw[start:end] for _, start, end in event_spans(raw)]
-        async for page in self._turns.pages(
-            (seq, encode_event(_repeated(event, views.get(event.order.order_id)), no))
-            for seq, no, event in retries
-        ):
+        replacements = (
+            (seq, encode_event(_repeated(event, views.get(event.order.order_id)), command_no))
+            for seq, command_no, event in retries
+        )
+        async for page in self._scheduler.pages(replacements):
             for seq, record in page:
                 records[seq - head.first_seq] = record
         return EventBatch(encode_batch(head.log_index, head.ts_ns, head.first_seq, records))
@@ -124,24 +146,25 @@ def _repeated(retry: RetiredRetry, view: OrderView | None) -> Repeated:
     return Repeated(retry.outcome, retry.reason, order, retry.cl_ord_id, retry.orig_cl_ord_id)
 
 
-def _fold(
-    batch: EventBatch, page: int, wanted: set[int], begun: dict[int, OrderView]
+def _update_views(
+    batch: EventBatch, page: int, wanted_slots: set[int], views: dict[int, OrderView]
 ) -> Iterator[None]:
-    """Update `begun` from a batch. A bust changes an order after its end, so all are read."""
+    """Update `views` from one batch. A bust can change a finished order, so all are read."""
     ts_ns = batch.head.ts_ns
-    found = (marks for marks in order_marks(batch.raw) if marks[0] == page)
-    _, slots, offsets = next(found, (page, b"", b""))  # none for an id of another shard
+    marks = ((slots, offsets) for at, slots, offsets in order_marks(batch.raw) if at == page)
+    slots, offsets = next(marks, (b"", b""))  # An id of another shard has none.
     for slot, offset in zip(
         memoryview(slots).cast("H"), memoryview(offsets).cast("I"), strict=True
     ):
-        if slot not in wanted:
+        if slot not in wanted_slots:
             continue
         event = event_at(batch.raw, offset)
-        order = next(one for one in marked_orders(event) if one.order_id == page * PAGE_IDS + slot)
-        view = begun.setdefault(slot, OrderView(order, 0, ts_ns, ts_ns))
+        order_id = page * PAGE_IDS + slot
+        order = next(order for order in marked_orders(event) if order.order_id == order_id)
+        view = views.setdefault(slot, OrderView(order, 0, ts_ns, ts_ns))
         if isinstance(event, TermsChanged):
-            begun[slot] = view._replace(terms=event.terms)
+            views[slot] = view._replace(terms=event.terms)
         elif not isinstance(event, Accepted):
             ended_ns = ts_ns if view.order.leaves_qty else view.last_ts_ns
-            begun[slot] = view._replace(order=order, last_ts_ns=ended_ns)
+            views[slot] = view._replace(order=order, last_ts_ns=ended_ns)
         yield None

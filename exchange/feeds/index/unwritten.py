@@ -17,50 +17,50 @@ from exchange.feeds.index.ports import IndexKeys
 from exchange.model.batches.batch import EventBatch
 
 _END = b"\xff" * 8
-"""Behind every key of a prefix."""
+"""Appended to a prefix, it sorts after every key with that prefix."""
 
 
 def page_from(batches: list[EventBatch], seq: int, max_bytes: int) -> list[EventBatch]:
-    """As `Unwritten.read_from`, of any consecutive batches."""
-    found: list[EventBatch] = []
+    """Of consecutive batches, about `max_bytes` from the one that holds `seq`; [] if older."""
+    page: list[EventBatch] = []
     size = 0
-    place = bisect_right(batches, seq, key=lambda batch: batch.previous_seq + 1) - 1
-    while 0 <= place < len(batches) and (not found or size < max_bytes):
-        found.append(batches[place])
-        size += len(found[-1].raw)
+    place = bisect_right(batches, seq, key=lambda each: each.previous_seq + 1) - 1
+    while 0 <= place < len(batches) and (not page or size < max_bytes):
+        batch = batches[place]
+        page.append(batch)
+        size += len(batch.raw)
         place += 1
-    return found
+    return page
 
 
 class Unwritten:
-    """Batches in order, the oldest first.
+    """The event batches that wait to be written to the event index, searchable like the index.
 
     Args:
-        keys_of: the index keys of a batch.
+        keys_of: computes the index keys of a batch.
     """
 
     def __init__(self, keys_of: Callable[[EventBatch], IndexKeys]) -> None:
         self._keys_of = keys_of
         self._batches: list[EventBatch] = []
         self._keys: Any = SortedDict()
-        self._keyed = 0
+        self._keyed_count = 0
 
     def __len__(self) -> int:
         return len(self._batches)
 
     def add(self, batch: EventBatch) -> None:
-        """Take the next batch."""
         self._batches.append(batch)
 
     def all(self) -> list[EventBatch]:
-        """All of them, to be written."""
+        """A copy of the list of batches, oldest first."""
         return list(self._batches)
 
     def drop(self, count: int) -> None:
-        """The oldest `count` are in the index now."""
+        """Forget the oldest `count` batches, which have been written."""
         del self._batches[:count]
         self._keys.clear()
-        self._keyed = 0
+        self._keyed_count = 0
 
     def read_from(self, seq: int, max_bytes: int) -> list[EventBatch]:
         """Batches from the one that holds an event on, about `max_bytes`; [] if it is older."""
@@ -68,9 +68,9 @@ class Unwritten:
 
     def scan(self, prefix: bytes, start: bytes, limit: int, *, reverse: bool) -> dict[bytes, bytes]:
         """Keys with a prefix from `start` (inclusive) on, as `EventStore.scan_index` finds them."""
-        for batch in self._batches[self._keyed :]:
+        for batch in self._batches[self._keyed_count :]:
             self._keys.update(self._keys_of(batch))
-        self._keyed = len(self._batches)
-        first, last = (prefix, start) if reverse else (start, prefix + _END)
-        found = self._keys.irange(first, last, reverse=reverse)
-        return {key: self._keys[key] for key in islice(found, limit)}
+        self._keyed_count = len(self._batches)
+        lowest, highest = (prefix, start) if reverse else (start, prefix + _END)
+        keys = self._keys.irange(lowest, highest, reverse=reverse)
+        return {key: self._keys[key] for key in islice(keys, limit)}

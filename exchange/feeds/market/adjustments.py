@@ -21,13 +21,18 @@ _Positive = Annotated[int, msgspec.Meta(gt=0)]
 
 
 class _Stored(msgspec.Struct):
+    """The record of a corporate action's price and quantity factors, as integer ratios."""
+
     instrument_id: Annotated[int, msgspec.Meta(gt=0, lt=1 << 32)]
     price: tuple[_Positive, _Positive]
     qty: tuple[_Positive, _Positive]
 
 
 class Adjustment(NamedTuple):
-    """Prices and quantities before event `seq` compare with later ones after these factors."""
+    """A corporate action's factors, which make earlier prices and quantities comparable.
+
+    They apply to everything before the event `seq`.
+    """
 
     seq: int
     ts_ns: int
@@ -53,23 +58,25 @@ def watch_adjustments(records: Records) -> None:
 
 def adjustments_in(batch: EventBatch) -> list[Adjustment]:
     """The splits and adjustment records of a batch."""
-    found = []
+    adjustments = []
     for seq, _, event in batch.of_kinds(ADJUSTING):
         stored = None
         match event:
-            case InstrumentSplit(instrument_id=number, num=num, den=den):
-                stored = _Stored(number, (den, num), (num, den))
+            case InstrumentSplit(instrument_id=instrument_id, num=num, den=den):
+                stored = _Stored(instrument_id, price=(den, num), qty=(num, den))
             case RecordChanged(deleted=0, record=record) if record.namespace == NAMESPACE:
                 stored = read_record(NAMESPACE, record.key, record.value, _Stored)
         if stored:
-            factors = Fraction(*stored.price), Fraction(*stored.qty)
-            found.append(Adjustment(seq, batch.head.ts_ns, stored.instrument_id, *factors))
-    return found
+            price = Fraction(*stored.price)
+            qty = Fraction(*stored.qty)
+            adjustments.append(Adjustment(seq, batch.head.ts_ns, stored.instrument_id, price, qty))
+    return adjustments
 
 
 def adjusted(bar: Bar, price: Fraction, qty: Fraction) -> Bar:
-    """A bar after factors, rounded to whole units."""
+    """A bar with its prices and quantities multiplied by the factors, rounded to whole units."""
     factors = dict.fromkeys(("open", "high", "low", "close"), price)
     factors |= dict.fromkeys(("volume", "buy_volume"), qty)
     factors |= dict.fromkeys(("notional", "buy_notional"), price * qty)
-    return bar._replace(**{name: round(getattr(bar, name) * by) for name, by in factors.items()})
+    values = {name: round(getattr(bar, name) * factor) for name, factor in factors.items()}
+    return bar._replace(**values)

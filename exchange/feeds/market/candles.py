@@ -25,7 +25,10 @@ Tick = tuple[int, int, int, int, float | None]
 
 
 class Bar(NamedTuple):
-    """The trades of a period. `spread_sum` / `spread_volume` is their effective spread."""
+    """An OHLCV candle: the summed trades of one period, in the engine's integer units.
+
+    `spread_sum` / `spread_volume` is their effective spread.
+    """
 
     start_ns: int
     open: int = 0
@@ -55,16 +58,23 @@ def bar_of(start_ns: int, ticks: Sequence[Tick]) -> Bar:
         return Bar(start_ns)
     ids, prices, qtys, sides, spreads = zip(*ticks, strict=True)
     values = list(map(mul, prices, qtys))
-    bought = [side == _BUY for side in sides]
-    known = [spread is not None for spread in spreads]
+    is_buy = [side == _BUY for side in sides]
+    has_spread = [spread is not None for spread in spreads]
     return Bar(
         start_ns,
-        *(prices[0], max(prices), min(prices), prices[-1]),
-        *(ids[0], ids[-1], len(ids)),
-        *(sum(qtys), sum(values)),
-        *(sum(compress(qtys, bought)), sum(compress(values, bought))),
-        sum(map(mul, compress(spreads, known), compress(qtys, known))),
-        sum(compress(qtys, known)),
+        open=prices[0],
+        high=max(prices),
+        low=min(prices),
+        close=prices[-1],
+        first_trade_id=ids[0],
+        last_trade_id=ids[-1],
+        trade_count=len(ids),
+        volume=sum(qtys),
+        notional=sum(values),
+        buy_volume=sum(compress(qtys, is_buy)),
+        buy_notional=sum(compress(values, is_buy)),
+        spread_sum=sum(map(mul, compress(spreads, has_spread), compress(qtys, has_spread))),
+        spread_volume=sum(compress(qtys, has_spread)),
     )
 
 
@@ -73,9 +83,11 @@ def merged(start_ns: int, bars: Iterable[Bar]) -> Bar:
     traded = [bar for bar in bars if bar.trade_count]
     if not traded:
         return Bar(start_ns)
-    _, opens, highs, lows, closes, firsts, lasts, *sums = zip(*traded, strict=True)
-    prices = opens[0], max(highs), min(lows), closes[-1]
-    return Bar._make((start_ns, *prices, firsts[0], lasts[-1], *map(sum, sums)))
+    _, opens, highs, lows, closes, first_ids, last_ids, *summed_columns = zip(*traded, strict=True)
+    sums = map(sum, summed_columns)
+    return Bar(
+        start_ns, opens[0], max(highs), min(lows), closes[-1], first_ids[0], last_ids[-1], *sums
+    )
 
 
 @lru_cache(64)

@@ -13,14 +13,14 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.market.dark import DarkCrossed, DarkIndication
 
-_TOLD = kinds_of(DarkIndication, DarkCrossed)
+_PUBLISHED_KINDS = kinds_of(DarkIndication, DarkCrossed)
 
 QUEUE_BOUND = 4_096
-"""News that a reader may be behind before it is cut."""
+"""How many events a subscriber may fall behind before it is disconnected."""
 
 
 class DarkNews(NamedTuple):
-    """One piece of news with its place in the event sequence and its time."""
+    """An indication of interest or a dark cross, with its sequence number and time."""
 
     seq: int
     ts_ns: int
@@ -28,7 +28,10 @@ class DarkNews(NamedTuple):
 
 
 class IndicationSubscription:
-    """News of one instrument, or of every one (0); `standing` is what stood at the beginning."""
+    """One subscription to the dark book events of an instrument, or of all instruments (0).
+
+    `standing` holds the indications that were active when it began.
+    """
 
     def __init__(self, feed: IndicationFeed, instrument_id: int) -> None:
         self.instrument_id = instrument_id
@@ -37,36 +40,34 @@ class IndicationSubscription:
         self._live = LiveQueue[DarkNews](QUEUE_BOUND)
 
     def put(self, news: DarkNews) -> None:
-        """Queue one piece of news."""
         self._live.put(news, news.seq)
 
     async def live(self) -> list[DarkNews]:
-        """News that wait, at least one; [] when the feed is closed; SlowReader if cut."""
+        """Wait for events. Returns [] once closed; raises SlowReader after an overflow."""
         return await self._live.get()
 
     def close(self) -> None:
-        """Stop following."""
         self._live.close()
         self._feed.forget(self)
 
 
 class IndicationFeed:
-    """All indications. Event loop thread only."""
+    """The feed of the dark books' indications of interest. Event loop thread only."""
 
     def __init__(self) -> None:
         self._standing: dict[tuple[int, int], DarkIndication] = {}
         self._readers = Readers[IndicationSubscription]()
 
     def load(self, engine: Engine) -> None:
-        """Take over what stands in the engine; used once, at start."""
+        """Copy the engine's active indications. Called once, at start."""
         for view in engine.instruments():
             dark = engine.dark(view.instrument.instrument_id)
             for event in dark.indications if dark else ():
                 self._standing[event.instrument_id, event.side] = event
 
     def on_batch(self, batch: EventBatch) -> None:
-        """Fold one batch and tell the readers."""
-        for seq, _, event in batch.of_kinds(_TOLD):
+        """Apply one batch and publish its events to the subscribers."""
+        for seq, _, event in batch.of_kinds(_PUBLISHED_KINDS):
             if type(event) is DarkIndication:
                 key = (event.instrument_id, event.side)
                 if event.qty:
@@ -81,11 +82,11 @@ class IndicationFeed:
                     reader.put(news)
 
     def standing(self, instrument_id: int) -> list[DarkIndication]:
-        """The indications that stand for an instrument (0 = every one), by instrument and side."""
+        """The active indications of an instrument (0 = all), sorted by instrument and side."""
         return [
             event
-            for (owner, _), event in sorted(self._standing.items())
-            if instrument_id in (EVERY, owner)
+            for (event_instrument_id, _), event in sorted(self._standing.items())
+            if instrument_id in (EVERY, event_instrument_id)
         ]
 
     def subscribe(self, instrument_id: int) -> IndicationSubscription:
@@ -95,7 +96,7 @@ class IndicationFeed:
         return reader
 
     def forget(self, reader: IndicationSubscription) -> None:
-        """Stop feeding a reader; used by its `close`."""
+        """Remove a subscription. Called by its `close`."""
         self._readers.discard(reader.instrument_id, reader)
 
     def close(self) -> None:
@@ -104,5 +105,4 @@ class IndicationFeed:
 
     @property
     def subscriber_count(self) -> int:
-        """Readers now."""
         return self._readers.count

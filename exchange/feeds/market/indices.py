@@ -1,4 +1,4 @@
-"""Indices: a weighted sum of prices over a divisor that keeps the value continuous."""
+"""Market indices: a weighted sum of prices, over a divisor that keeps the value continuous."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ Marks = Callable[[int], Decimal]
 
 
 class Index(msgspec.Struct, frozen=True):
-    """A definition, as kept in a replicated record.
+    """The definition of a market index, as stored in a replicated record.
 
     Attributes:
         seq: corporate actions up to this event are reflected in shares and divisor.
@@ -30,27 +30,35 @@ class Index(msgspec.Struct, frozen=True):
     drives_breaker: bool
 
     def __post_init__(self) -> None:
-        if not all(n.is_finite() and n > 0 for n in (self.divisor, *self.shares.values())):
+        numbers = [self.divisor, *self.shares.values()]
+        if not all(number.is_finite() and number > 0 for number in numbers):
             raise ValueError("divisor and shares must be positive")
 
     def value(self, marks: Marks) -> Decimal:
         """The value at these prices."""
-        return sum(marks(number) * count for number, count in self.shares.items()) / self.divisor
+        total = sum(marks(instrument_id) * count for instrument_id, count in self.shares.items())
+        return total / self.divisor
 
     def rebased(self, marks: Marks, value: Decimal) -> Index:
-        """With the divisor that gives `value` at these prices."""
-        return replace(self, divisor=replace(self, divisor=Decimal(1)).value(marks) / value)
+        """A copy whose divisor gives `value` at these prices."""
+        undivided = replace(self, divisor=Decimal(1)).value(marks)
+        return replace(self, divisor=undivided / value)
 
     def after(self, action: Adjustment, marks: Marks) -> Index:
         """The definition after a corporate action, given the prices before it."""
-        changed, shares, value = action.instrument_id, dict(self.shares), self.value(marks)
-        if changed not in shares or action.seq <= self.seq or min(map(marks, shares)) <= 0:
+        adjusted_id = action.instrument_id
+        shares = dict(self.shares)
+        value_before = self.value(marks)
+        if adjusted_id not in shares or action.seq <= self.seq or min(map(marks, shares)) <= 0:
             return self
         if self.by_capitalisation:
-            shares[changed] = times(shares[changed], action.qty)
-        return replace(self, seq=action.seq, shares=shares).rebased(
-            lambda n: times(marks(n), action.price) if n == changed else marks(n), value
-        )
+            shares[adjusted_id] = times(shares[adjusted_id], action.qty)
+
+        def marks_after(instrument_id: int) -> Decimal:
+            price = marks(instrument_id)
+            return times(price, action.price) if instrument_id == adjusted_id else price
+
+        return replace(self, seq=action.seq, shares=shares).rebased(marks_after, value_before)
 
 
 def times(value: Decimal, factor: Fraction) -> Decimal:

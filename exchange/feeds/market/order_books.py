@@ -26,16 +26,16 @@ from exchange.model.event import LevelChanged
 _LEVELS = kinds_of(LevelChanged)
 
 WAITING_LEVELS_MAX = 16_384
-"""Changed levels that wait to be folded in books that nobody follows: what the first one to look
-waits for, some 20 ms at most."""
+"""How many level changes may stay unapplied in books without subscribers. The next query applies
+them first, which takes about 20 ms at most."""
 
 READER_LEVELS_MAX = 4_096
-"""Changed levels that wait for one reader; with more it begins anew with a snapshot. Those that are
-gone count too: over a day prices are without number."""
+"""How many changed levels may wait for one subscriber before it gets a snapshot instead. Removed
+levels count too, because a book can pass through any number of prices in a day."""
 
 
 class BookUpdate(NamedTuple):
-    """What a subscriber gets.
+    """A level 2 update of one order book: a snapshot, or the levels that changed.
 
     `snapshot` True: `bids` and `asks` are the whole book, forget what you had. False: they are
     changed levels, best first; a quantity of 0 removes the level. `seq` is the event sequence
@@ -52,6 +52,8 @@ class BookUpdate(NamedTuple):
 
 
 class _Book:
+    """The displayed price levels of one instrument, by price."""
+
     __slots__ = ("asks", "bids", "seq", "ts_ns")
 
     def __init__(self) -> None:
@@ -64,19 +66,21 @@ class _Book:
         return self.bids if side == Side.BUY else self.asks
 
 
-class _Changes:
+class _ChangedLevels:
     """The newest value of each changed level of one book."""
 
     def __init__(self, instrument_id: int) -> None:
         self.instrument_id = instrument_id
         self.levels: dict[tuple[int, int], LevelView] = {}
-        self.seq = self.ts_ns = 0
+        self.seq = 0
+        self.ts_ns = 0
         self.conflated = False
 
-    def merge(self, later: _Changes) -> _Changes:
+    def merge(self, later: _ChangedLevels) -> _ChangedLevels:
         self.conflated |= later.conflated or not self.levels.keys().isdisjoint(later.levels)
         self.levels.update(later.levels)
-        self.seq, self.ts_ns = later.seq, later.ts_ns
+        self.seq = later.seq
+        self.ts_ns = later.ts_ns
         return self
 
     @cached_property
@@ -95,32 +99,37 @@ class _Changes:
 
 
 class BookSubscription:
-    """One reader of one book; iterate it for `BookUpdate`s, the first is a snapshot."""
+    """A subscription to one level 2 book. It yields `BookUpdate`s, starting with a snapshot."""
 
     def __init__(self, books: OrderBooks, instrument_id: int) -> None:
         self.instrument_id = instrument_id
         self._books = books
         self._wake = asyncio.Event()
         self._wake.set()
-        self._unread: _Changes | None = None
+        self._unread: _ChangedLevels | None = None
         self._is_shared = False
         self._overflowed = False
-        self._fresh = True
+        self._needs_snapshot = True
         self._closed = False
 
-    def put(self, changes: _Changes) -> None:
+    def put(self, changes: _ChangedLevels) -> None:
         """Add published changes to those the reader has not read yet."""
         self._wake.set()
-        if self._fresh:  # the snapshot will include them
+        if self._needs_snapshot:  # the snapshot will include them
             return
         if self._unread is None:
-            self._unread, self._is_shared = changes, True
+            self._unread = changes
+            self._is_shared = True
             return
         if self._is_shared:
-            self._unread, self._is_shared = _Changes(self.instrument_id).merge(self._unread), False
-        if len(self._unread.merge(changes).levels) > READER_LEVELS_MAX:
+            # Other subscribers hold the same object, so merge into a copy.
+            self._unread = _ChangedLevels(self.instrument_id).merge(self._unread)
+            self._is_shared = False
+        self._unread.merge(changes)
+        if len(self._unread.levels) > READER_LEVELS_MAX:
             self._unread = None
-            self._fresh = self._overflowed = True
+            self._needs_snapshot = True
+            self._overflowed = True
 
     def close(self) -> None:
         """End the iteration after what is pending."""
@@ -137,9 +146,10 @@ class BookSubscription:
         self._wake.clear()
         if self._closed:
             self._wake.set()
-        changes, self._unread = self._unread, None
-        if self._fresh:
-            self._fresh = False
+        changes = self._unread
+        self._unread = None
+        if self._needs_snapshot:
+            self._needs_snapshot = False
             return self._books.snapshot(self.instrument_id)._replace(conflated=self._overflowed)
         if changes is None:
             raise StopAsyncIteration
@@ -147,72 +157,78 @@ class BookSubscription:
 
 
 class OrderBooks:
-    """All displayed books; without a cadence each batch is published. Event loop thread only."""
+    """The level 2 books of all instruments, and their subscribers. Event loop thread only.
+
+    Without a `cadence`, every batch is published at once.
+    """
 
     def __init__(self, cadence: Cadence | None = None) -> None:
         self._cadence = cadence
-        self._unpublished: dict[int, _Changes] = {}
+        self._unpublished: dict[int, _ChangedLevels] = {}
         self._unpublished_from = 0
         self._books: defaultdict[int, _Book] = defaultdict(_Book)
         self._readers = Readers[BookSubscription]()
-        self._waiting = level_notes()
+        self._deferred = level_notes()
 
     def load(self, engine: Engine) -> None:
-        """Take over the books of the engine; used once, at start."""
+        """Copy the engine's books. Called once, at start."""
         for view in engine.instruments():
             instrument_id = view.instrument.instrument_id
             depth = engine.depth(instrument_id, 0)
             book = self._books[instrument_id] = _Book()
-            book.seq, book.ts_ns = engine.next_event_seq - 1, engine.now_ns
+            book.seq = engine.next_event_seq - 1
+            book.ts_ns = engine.now_ns
             if depth is not None:
                 book.bids = {level.price: level for level in depth.bids}
                 book.asks = {level.price: level for level in depth.asks}
 
     def on_batch(self, batch: EventBatch) -> None:
-        """Take one batch and tell the readers; books that have none are folded later."""
+        """Publish a batch's level changes. Books without subscribers are updated on demand."""
         if batch.kinds & _LEVELS.mask:
-            self._waiting.note(batch)
+            self._deferred.note(batch)
             if self._readers:
                 self._unpublished_from = self._unpublished_from or batch.head.first_seq
                 if self._cadence is None:
                     self._publish()
                 else:
                     self._cadence.request(self._publish)
-            if len(self._waiting) > WAITING_LEVELS_MAX:
-                self._fold()
+            if len(self._deferred) > WAITING_LEVELS_MAX:
+                self._apply_deferred()
 
     def on_batches(self, batches: Sequence[EventBatch]) -> None:
-        """As `on_batch` for each of a page."""
         if self._readers:
             for batch in batches:
                 self.on_batch(batch)
             return
-        self._waiting.note_all(batches)
-        if len(self._waiting) > WAITING_LEVELS_MAX:
-            self._fold()
+        self._deferred.note_all(batches)
+        if len(self._deferred) > WAITING_LEVELS_MAX:
+            self._apply_deferred()
 
     def published_seq(self, last_seq: int) -> int:
-        """Up to which event readers were given every change, if `last_seq` is the newest."""
+        """The event up to which every change is published, given that `last_seq` is the newest."""
         return self._unpublished_from - 1 if self._unpublished_from else last_seq
 
     def _publish(self) -> None:
-        begun = time.thread_time()
-        self._put(self._waiting.take_followed())
-        unpublished, self._unpublished, self._unpublished_from = self._unpublished, {}, 0
+        started_at = time.thread_time()
+        self._apply_levels(self._deferred.take_followed())
+        unpublished = self._unpublished
+        self._unpublished = {}
+        self._unpublished_from = 0
         messages = 0
         for instrument_id, changes in unpublished.items():
             for reader in self._readers.of(instrument_id):
                 reader.put(changes)
                 messages += 1
-        if self._cadence is not None:  # encoding the levels will cost about as much again
-            self._cadence.charge(messages, 2 * (time.thread_time() - begun))
+        if self._cadence is not None:
+            # Encoding the levels will cost about as much time again.
+            self._cadence.charge(messages, 2 * (time.thread_time() - started_at))
 
-    # A level that changed in many batches is folded once: what makes most of them cheap.
-    def _fold(self) -> None:
-        self._put(self._waiting.take_followed())
-        self._put(self._waiting.take())
+    def _apply_deferred(self) -> None:
+        """Apply the deferred changes. A level that changed in many batches is applied only once."""
+        self._apply_levels(self._deferred.take_followed())
+        self._apply_levels(self._deferred.take())
 
-    def _put(self, levels: list[ChangedLevel]) -> None:
+    def _apply_levels(self, levels: list[ChangedLevel]) -> None:
         for level in levels:
             book = self._books[level.instrument_id]
             side = book.side(level.side)
@@ -221,19 +237,23 @@ class OrderBooks:
                 side[level.price] = view
             else:
                 side.pop(level.price, None)
-            book.seq, book.ts_ns = level.seq, level.ts_ns
+            book.seq = level.seq
+            book.ts_ns = level.ts_ns
             if level.instrument_id in self._readers:
                 changes = self._unpublished.get(level.instrument_id)
                 if changes is None:
-                    changes = self._unpublished[level.instrument_id] = _Changes(level.instrument_id)
+                    changes = self._unpublished[level.instrument_id] = _ChangedLevels(
+                        level.instrument_id
+                    )
                 key = level.side, level.price
                 changes.conflated |= level.repeated or key in changes.levels
                 changes.levels[key] = view
-                changes.seq, changes.ts_ns = level.seq, level.ts_ns
+                changes.seq = level.seq
+                changes.ts_ns = level.ts_ns
 
     def depth(self, instrument_id: int, levels: int = 0) -> DepthView:
         """The displayed book, best first, at most `levels` a side (0 = all)."""
-        self._fold()
+        self._apply_deferred()
         book = self._books.get(instrument_id) or _Book()
         bids = sorted(book.bids.values(), reverse=True)
         asks = sorted(book.asks.values())
@@ -241,7 +261,7 @@ class OrderBooks:
 
     def snapshot(self, instrument_id: int, levels: int = 0) -> BookUpdate:
         """The displayed book as an update that replaces everything."""
-        self._fold()
+        self._apply_deferred()
         book = self._books.get(instrument_id) or _Book()
         bids, asks = self.depth(instrument_id, levels)
         return BookUpdate(
@@ -256,19 +276,19 @@ class OrderBooks:
 
     def subscribe(self, instrument_id: int) -> BookSubscription:
         """Follow one book; close the subscription when done."""
-        self._fold()  # what happened before is no news to this reader
+        self._apply_deferred()  # Earlier changes belong in the snapshot, not in an update.
         reader = BookSubscription(self, instrument_id)
         self._readers.add(instrument_id, reader)
-        self._waiting.follow(instrument_id, is_followed=True)
+        self._deferred.follow(instrument_id, is_followed=True)
         return reader
 
     def forget(self, reader: BookSubscription) -> None:
-        """Stop feeding a reader; used by its `close`."""
+        """Remove a subscription. Called by its `close`."""
         self._readers.discard(reader.instrument_id, reader)
         if reader.instrument_id not in self._readers:
-            self._put(self._waiting.take_followed())
+            self._apply_levels(self._deferred.take_followed())
             self._unpublished.pop(reader.instrument_id, None)
-            self._waiting.follow(reader.instrument_id, is_followed=False)
+            self._deferred.follow(reader.instrument_id, is_followed=False)
 
     def close(self) -> None:
         """End all subscriptions (the node stops)."""
@@ -277,5 +297,4 @@ class OrderBooks:
 
     @property
     def subscriber_count(self) -> int:
-        """Readers now."""
         return self._readers.count

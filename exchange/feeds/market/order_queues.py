@@ -19,11 +19,15 @@ NEEDS_NATIVE = "needs the native extension: install a C++20 compiler and rebuild
 CHANGE = Struct("<13q")
 _ORDER = Struct("<10q")
 _POSITION = Struct("<7q")
-_STOP, _PARKED, _SUSPENDED = 2, 4, 8
+
+# Bits that say why an open order is not displayed.
+_STOP = 2
+_PARKED = 4
+_SUSPENDED = 8
 
 
 class Action(IntEnum):
-    """What a change does. The last three are trades that touch no displayed order."""
+    """The kind of a level 3 book change. The last three touch no displayed order."""
 
     ADD = 1
     EXECUTE = 2
@@ -35,9 +39,10 @@ class Action(IntEnum):
 
 
 class BookChange(NamedTuple):
-    """One public change; `reference` names a displayed order, 0 = none.
+    """One public change to a level 3 (order by order) book.
 
-    `order_id` links an iceberg's tranches, so an anonymous feed must leave it out.
+    `reference` names a displayed order, or is 0. `order_id` links an iceberg's tranches, so an
+    anonymous feed must leave it out.
     """
 
     seq: int
@@ -56,7 +61,7 @@ class BookChange(NamedTuple):
 
 
 class QueuePosition(NamedTuple):
-    """A displayed order and its place, from 1, among those at its price."""
+    """A displayed order's place, from 1, in the queue at its price."""
 
     instrument_id: int
     account_id: int
@@ -73,7 +78,7 @@ def unpack_changes(changes: bytes) -> Iterator[BookChange]:
 
 
 class OrderQueues:
-    """All level 3 books. Requires `NATIVE_SCAN`."""
+    """The level 3 (order by order) books of all instruments. Requires `NATIVE_SCAN`."""
 
     def __init__(self) -> None:
         self._native = SCAN.Queues()
@@ -86,7 +91,7 @@ class OrderQueues:
         return changes
 
     def apply_all(self, batches: Sequence[EventBatch]) -> bytes:
-        """As `apply`, for a page."""
+        """Fold several batches and return their packed changes."""
         changes: list[Any] = list(map(self._native.apply, raws_of(batches)))
         if None in changes:
             index = batches[changes.index(None)].head.log_index
@@ -123,9 +128,20 @@ def saved_queues(engine: Engine) -> tuple[int, bytes]:
         for order in state.open_orders.select(instrument_id=instrument_id):
             if order.is_dark():
                 continue
-            holds = _STOP * order.is_waiting | _PARKED * (order.order_id in listing.book.parked)
+            holds = _STOP * order.is_waiting
+            holds |= _PARKED * (order.order_id in listing.book.parked)
             holds |= _SUSPENDED * (order.ord_status == OrdStatus.SUSPENDED)
-            who = instrument_id, order.order_id, order.account_id, order.side, order.price
-            sizes = order.leaves_qty, order.terms.display_qty, order.meets_qty()
-            rows.append(_ORDER.pack(*who, *sizes, holds, references.get(order.order_id, 0)))
+            row = _ORDER.pack(
+                instrument_id,
+                order.order_id,
+                order.account_id,
+                order.side,
+                order.price,
+                order.leaves_qty,
+                order.terms.display_qty,
+                order.meets_qty(),
+                holds,
+                references.get(order.order_id, 0),
+            )
+            rows.append(row)
     return len(references), b"".join(rows)

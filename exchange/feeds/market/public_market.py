@@ -43,13 +43,22 @@ from exchange.model.wire.codec import encode_batch, encode_event
 from exchange.model.wire.records import EVENT_KIND
 
 _TRADING = {
-    *(Accepted, Rejected, Replaced, Requeued, Canceled, CancelRejected),
-    *(Trade, TradeFees, TradesRetired, LevelChanged, BboChanged),
+    Accepted,
+    Rejected,
+    Replaced,
+    Requeued,
+    Canceled,
+    CancelRejected,
+    Trade,
+    TradeFees,
+    TradesRetired,
+    LevelChanged,
+    BboChanged,
 }
 ORDER_FLOW = kinds_of(*_TRADING)
 """Events that change no reference data, status or notice."""
 
-NOT_TRADING = kinds_of(*(one for one in EVENT_KIND if one not in _TRADING))
+NOT_TRADING = kinds_of(*(event_type for event_type in EVENT_KIND if event_type not in _TRADING))
 """A batch without any of these changes only the books."""
 
 _REFERENCE = (
@@ -60,11 +69,12 @@ _REFERENCE = (
     PerpetualChanged,
     RulesActivated,
 )
-_WITH_ACCOUNTS, _WITHOUT_ACCOUNTS = kinds_of(AccountChanged, *_REFERENCE), kinds_of(*_REFERENCE)
+_WITH_ACCOUNTS = kinds_of(AccountChanged, *_REFERENCE)
+_WITHOUT_ACCOUNTS = kinds_of(*_REFERENCE)
 
 
 class MarketImage(msgspec.Struct, frozen=True):
-    """A saved market; the default is the one before the first event.
+    """A saved copy of the public market state. The default is the state before the first event.
 
     Attributes:
         events: encoded events that recreate instruments, names, phases, levels and call lengths.
@@ -80,17 +90,21 @@ class MarketImage(msgspec.Struct, frozen=True):
     @classmethod
     def of(cls, engine: Engine) -> MarketImage:
         """The image of an engine's state."""
-        directory, books, states = Directory(), OrderBooks(), TradingStates()
+        directory = Directory()
+        books = OrderBooks()
+        states = TradingStates()
         for projection in (directory, books, states):
             projection.load(engine)
-        events, seq = _events(directory, books, states.calls), engine.next_event_seq - 1
-        return cls(seq, engine.now_ns, events, _saved(states.every()), saved_queues(engine))
+        events = _recreating_events(directory, books, states.calls)
+        seq = engine.next_event_seq - 1
+        return cls(seq, engine.now_ns, events, _stored_states(states.every()), saved_queues(engine))
 
 
 class PublicMarket:
-    """Reference data, trading status, and the books at levels 2 and 3.
+    """A service's live copy of the public market: reference data, trading status and books.
 
-    Its directory has no records, like an image, and has accounts only `with_accounts`.
+    It has the books at levels 2 and 3. Its directory has no records, and has accounts only
+    `with_accounts`.
     """
 
     def __init__(
@@ -113,7 +127,9 @@ class PublicMarket:
         first_seq = max(image.seq + 1 - len(image.events), 0)
         self.apply([EventBatch(encode_batch(0, image.ts_ns, first_seq, image.events))])
         self.trading_status.restore([TradingState(*state) for state in image.states])
-        self.seq, self.ts_ns, self.log_index = image.seq, image.ts_ns, 0
+        self.seq = image.seq
+        self.ts_ns = image.ts_ns
+        self.log_index = 0
 
     def apply(self, batches: Sequence[EventBatch]) -> bytes:
         """Fold the next batches and return their packed level 3 changes."""
@@ -130,29 +146,36 @@ class PublicMarket:
     def note_position(self, last: EventBatch) -> None:
         """Set `seq`, `ts_ns` and `log_index` to the end of a batch."""
         head = last.head
-        self.seq, self.ts_ns, self.log_index = head.last_seq, head.ts_ns, head.log_index
+        self.seq = head.last_seq
+        self.ts_ns = head.ts_ns
+        self.log_index = head.log_index
 
     def image(self) -> MarketImage:
         """The market as it is now."""
-        states = [self.trading_status.of(one.instrument_id) for one in self.directory.instruments()]
+        states = [
+            self.trading_status.of(instrument.instrument_id)
+            for instrument in self.directory.instruments()
+        ]
         queues = self.queues.save() if self.queues else None
-        events = _events(self.directory, self.books, self.trading_status.calls)
-        return MarketImage(self.seq, self.ts_ns, events, _saved(states), queues)
+        events = _recreating_events(self.directory, self.books, self.trading_status.calls)
+        return MarketImage(self.seq, self.ts_ns, events, _stored_states(states), queues)
 
 
-def _saved(states: list[TradingState]) -> list[Any]:
-    """Without the fields of rules version 10 where they are unused, as release 0.2.0 reads them."""
-    count = TradingState._fields.index("limit_down")
-    return [state if any(state[count:]) else state[:count] for state in states]
+def _stored_states(states: list[TradingState]) -> list[Any]:
+    """Omit the fields of rules version 10 where they are unused, so that 0.2.0 can read them."""
+    old_field_count = TradingState._fields.index("limit_down")
+    return [state if any(state[old_field_count:]) else state[:old_field_count] for state in states]
 
 
-def _events(directory: Directory, books: OrderBooks, calls: ReopeningCalls) -> list[bytes]:
+def _recreating_events(
+    directory: Directory, books: OrderBooks, calls: ReopeningCalls
+) -> list[bytes]:
     events: list[Event] = [MemberChanged(1, member) for member in directory.members()]
     events += [AccountChanged(1, account) for account in directory.accounts(0)]
     for instrument in directory.instruments():
-        number = instrument.instrument_id
+        instrument_id = instrument.instrument_id
         events.append(InstrumentChanged(1, instrument))
-        events.append(PhaseChanged(number, directory.phase(number), 0, "", ""))
-        for side, levels in zip(Side, books.depth(number), strict=True):
-            events += [LevelChanged(number, side, *level) for level in levels]
+        events.append(PhaseChanged(instrument_id, directory.phase(instrument_id), 0, "", ""))
+        for side, levels in zip(Side, books.depth(instrument_id), strict=True):
+            events += [LevelChanged(instrument_id, side, *level) for level in levels]
     return [encode_event(event, 0) for event in events + calls.events()]

@@ -18,14 +18,17 @@ _DEFAULT_CALL_NS = default_rules(0).volatility_call_ns
 
 
 class ReopeningCalls:
-    """Where halts collect orders, the call is the last part of the time that a trip announces."""
+    """Computes when the reopening auction call starts after a circuit breaker trips.
+
+    In editions where halts collect orders, the call is the last part of the announced halt.
+    """
 
     def __init__(self) -> None:
         self._call_ns: dict[int, int] = {}
         self._editions: dict[tuple[str, str], RecordChanged] = {}
 
     def load(self, engine: Engine) -> None:
-        """Take over the engine's edition and call lengths."""
+        """Copy the engine's edition and call lengths."""
         for key in _EDITION_KEYS:
             for record in engine.records(*key, 1):
                 self.follow(RecordChanged(deleted=0, record=record))
@@ -34,7 +37,7 @@ class ReopeningCalls:
                 self.follow(TradingRulesChanged(rules))
 
     def follow(self, event: TradingRulesChanged | RecordChanged) -> None:
-        """Apply a change of either."""
+        """Apply a change of an instrument's call length or of the venue's edition."""
         if isinstance(event, TradingRulesChanged):
             self._call_ns[event.rules.instrument_id] = event.rules.volatility_call_ns
         elif (key := (event.record.namespace, event.record.key)) in _EDITION_KEYS:
@@ -45,8 +48,8 @@ class ReopeningCalls:
     def events(self) -> list[Event]:
         """The events that recreate this state."""
         lengths = [
-            TradingRulesChanged(replace(default_rules(number), volatility_call_ns=call_ns))
-            for number, call_ns in sorted(self._call_ns.items())
+            TradingRulesChanged(replace(default_rules(instrument_id), volatility_call_ns=call_ns))
+            for instrument_id, call_ns in sorted(self._call_ns.items())
             if call_ns != _DEFAULT_CALL_NS
         ]
         return [*self._editions.values(), *lengths]

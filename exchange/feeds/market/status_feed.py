@@ -42,13 +42,13 @@ PublicEvent = (
     | TradeCorrected
     | InstrumentSplit
 )
-"""Events that everybody may see and that states alone do not tell."""
+"""Public events that a subscriber could not infer from the states alone."""
 
-_NOTICED = kinds_of(*get_args(PublicEvent))
+_NOTICE_KINDS = kinds_of(*get_args(PublicEvent))
 
 
 class Notice(NamedTuple):
-    """One public event with its place and time."""
+    """A public market event, such as a halt or a bust, with its sequence number and time."""
 
     seq: int
     ts_ns: int
@@ -56,10 +56,10 @@ class Notice(NamedTuple):
 
 
 class StatusUpdate(NamedTuple):
-    """What a reader gets.
+    """One message of the trading status stream: instrument states and notices.
 
-    `snapshot` True: `states` are those of all that it follows. False: those that changed. Notices
-    are in order of seq; `conflated` True: states or notices in between were skipped.
+    In a `snapshot`, `states` covers every subscribed instrument; otherwise only those that changed.
+    Notices are in sequence order. `conflated` means that states or notices were skipped.
     """
 
     snapshot: bool
@@ -69,10 +69,10 @@ class StatusUpdate(NamedTuple):
 
 
 class StatusSubscription:
-    """One reader; iterate it for `StatusUpdate`s, the first is a snapshot. Then `close()`.
+    """A subscription to trading status. It yields `StatusUpdate`s, starting with a snapshot.
 
     Args:
-        instrument_ids: whom it follows; EVERY alone = all.
+        instrument_ids: the instruments to follow; EVERY alone means all.
     """
 
     def __init__(self, feed: StatusFeed, instrument_ids: Iterable[int]) -> None:
@@ -83,11 +83,11 @@ class StatusSubscription:
         self._states: dict[int, TradingState] = {}
         self._notices: deque[Notice] = deque()
         self._conflated = False
-        self._fresh = True
+        self._needs_snapshot = True
         self._closed = False
 
     def put(self, states: Iterable[TradingState], notices: Iterable[Notice]) -> None:
-        """Take what one batch changed; overwrites what the reader has not read yet."""
+        """Add a batch's changes. A new state replaces an unread state of the same instrument."""
         for state in states:
             self._conflated |= state.instrument_id in self._states
             self._states[state.instrument_id] = state
@@ -114,12 +114,13 @@ class StatusSubscription:
         if self._closed:
             self._wake.set()
         states = [self._states[key] for key in sorted(self._states)]
-        notices, conflated = list(self._notices), self._conflated
+        notices = list(self._notices)
+        conflated = self._conflated
         self._states.clear()
         self._notices.clear()
         self._conflated = False
-        if self._fresh:
-            self._fresh = False
+        if self._needs_snapshot:
+            self._needs_snapshot = False
             return StatusUpdate(
                 snapshot=True,
                 conflated=conflated,
@@ -132,7 +133,10 @@ class StatusSubscription:
 
 
 class StatusFeed:
-    """Trading states of all instruments and their readers. Event loop thread only."""
+    """The trading status feed: the state of every instrument, and the subscribers.
+
+    Event loop thread only.
+    """
 
     def __init__(self) -> None:
         self._states = TradingStates()
@@ -140,25 +144,25 @@ class StatusFeed:
         self._readers = Readers[StatusSubscription]()
 
     def load(self, engine: Engine) -> None:
-        """Take over the states of the engine; used once, at start."""
+        """Copy the engine's states. Called once, at start."""
         self._states.load(engine)
 
     def restore(self, states: list[TradingState]) -> None:
-        """Take over saved states; used once, at start."""
+        """Load saved states. Called once, at start."""
         self._states.restore(states)
 
     def on_batch(self, batch: EventBatch) -> None:
-        """Fold one batch and tell the readers."""
+        """Apply one batch and publish what it changed."""
         changed = self._states.on_batch(batch)
         if not self._readers:
             return
         notices = [
             self._notice(record.seq, batch.head.ts_ns, record.event)
-            for record in batch.of_kinds(_NOTICED)
+            for record in batch.of_kinds(_NOTICE_KINDS)
             if isinstance(record.event, PublicEvent)
         ]
         if changed or notices:
-            self._tell(changed, notices)
+            self._publish(changed, notices)
 
     def _notice(self, seq: int, ts_ns: int, event: PublicEvent) -> Notice:
         if isinstance(event, BreakerTripped):  # the API reports when the reopening call starts
@@ -172,10 +176,10 @@ class StatusFeed:
 
     def states_of(self, instrument_ids: Iterable[int]) -> list[TradingState]:
         """The states of some instruments, or of all where EVERY is among them, by instrument."""
-        wanted = sorted(set(instrument_ids))
-        if EVERY in wanted:
+        sorted_ids = sorted(set(instrument_ids))
+        if EVERY in sorted_ids:
             return self._states.every()
-        return [self._states.of(instrument_id) for instrument_id in wanted]
+        return [self._states.of(instrument_id) for instrument_id in sorted_ids]
 
     def subscribe(self, instrument_ids: Iterable[int]) -> StatusSubscription:
         """Follow instruments; close the subscription when done."""
@@ -185,7 +189,7 @@ class StatusFeed:
         return reader
 
     def forget(self, reader: StatusSubscription) -> None:
-        """Stop feeding a reader; used by its `close`."""
+        """Remove a subscription. Called by its `close`."""
         for instrument_id in reader.instrument_ids:
             self._readers.discard(instrument_id, reader)
 
@@ -198,16 +202,20 @@ class StatusFeed:
         """Instruments followed, summed over the readers."""
         return self._readers.count
 
-    def _tell(self, states: list[TradingState], notices: list[Notice]) -> None:
+    def _publish(self, states: list[TradingState], notices: list[Notice]) -> None:
         for reader in self._readers.of(EVERY):
             reader.put(states, notices)
         concerned = {state.instrument_id for state in states}
         concerned |= {notice.event.instrument_id for notice in notices}
-        # By reader, not by instrument: whoever follows several gets notices in order of seq.
-        readers = {id(r): r for number in sorted(concerned) for r in self._readers.of(number)}
+        # Each subscriber is served once, so the notices of several instruments stay in order.
+        readers = {
+            id(reader): reader
+            for instrument_id in sorted(concerned)
+            for reader in self._readers.of(instrument_id)
+        }
         for reader in readers.values():
-            wanted = reader.instrument_ids
+            followed_ids = reader.instrument_ids
             reader.put(
-                [state for state in states if state.instrument_id in wanted],
-                [notice for notice in notices if notice.event.instrument_id in wanted],
+                [state for state in states if state.instrument_id in followed_ids],
+                [notice for notice in notices if notice.event.instrument_id in followed_ids],
             )

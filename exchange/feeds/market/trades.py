@@ -1,8 +1,8 @@
-"""Trades per instrument: live, and from history page by page.
+"""The trade tape of each instrument: live, and page by page from the event index.
 
-Members do not stand on it; the gateway shows price, quantity, time and the aggressor's side. A bust
-or a correction (R9.4) is on the tape as what happened then; a page of trades shows each as it is
-now.
+The tape is anonymous: the API shows price, quantity, time and the aggressor's side. The stream
+reports a bust or a correction (R9.4) as an event of its own. A page of past trades shows each trade
+in its present state.
 """
 
 from __future__ import annotations
@@ -24,18 +24,18 @@ _PRINTS = kinds_of(*get_args(Print))
 _TRADES = kinds_of(Trade)
 
 QUEUE_BOUND = 65_536
-"""Trades a reader may be behind before it is dropped."""
+"""How many trades a subscriber may fall behind before it is disconnected."""
 
 TRADE_ID_MAX = TIMESTAMP_MAX_NS
 
 SCAN_AT_ONCE = 32
-"""Batches looked up in the index together; nobody else has a turn meanwhile."""
+"""How many batches one index scan finds. The scan blocks the event loop."""
 
 
 class TradeTick(NamedTuple):
-    """A trade with its place in the event sequence and its time.
+    """A trade on the public tape, with its sequence number and time.
 
-    `revision` is what it became later; it is told by `TradeFeed.newest` only.
+    `revision` is a later bust or correction. Only `TradeFeed.newest` sets it.
     """
 
     seq: int
@@ -50,10 +50,10 @@ class TradeTick(NamedTuple):
 
 
 class TradeSubscription:
-    """Trades of one instrument from `start_seq` on.
+    """A subscription to one instrument's trades from `start_seq` on: first stored, then live.
 
     Attributes:
-        told_seq: how far `history` has come.
+        published_seq: the last event that `history` has covered.
     """
 
     def __init__(
@@ -65,7 +65,7 @@ class TradeSubscription:
         start_seq: int,
     ) -> None:
         self.instrument_id = instrument_id
-        self._turns = turns
+        self._read_scheduler = turns
         self._feed = feed
         self._history = history
         self._live = LiveQueue[Excerpt](QUEUE_BOUND)
@@ -78,16 +78,16 @@ class TradeSubscription:
         self._live.put(excerpt, excerpt.first_seq, excerpt.count)
 
     async def history(self) -> AsyncIterator[list[Excerpt]]:
-        """Trades from start_seq up to the moment of subscription, oldest first, in pages.
+        """Trades from `start_seq` up to the moment of subscription, oldest first, in pages.
 
-        A page without trades says that the search goes on: it passes over all other instruments.
+        An empty page means that the search is still passing over other instruments' events.
         """
         if self._start_seq < self._live_from:
-            async for page in self._turns.pages(self._past()):
+            async for page in self._read_scheduler.pages(self._stored_excerpts()):
                 yield page
 
-    def _past(self) -> Iterator[Excerpt | None]:
-        """What `history` tells; None for each batch that is done."""
+    def _stored_excerpts(self) -> Iterator[Excerpt | None]:
+        """Yield the stored trades, and None after each batch so that the caller may pause."""
         seq = self._start_seq
         while seq < self._live_from:
             batches = self._history.batches_from(seq)
@@ -102,25 +102,24 @@ class TradeSubscription:
                 yield None
 
     async def live(self) -> list[Excerpt]:
-        """Trades that wait, at least one; [] when the feed is closed; SlowReader if cut."""
+        """Wait for trades. Returns [] once closed; raises SlowReader after an overflow."""
         return await self._live.get()
 
     def close(self) -> None:
-        """Stop following."""
         self._live.close()
         self._feed.forget(self)
 
 
 class TradeFeed:
-    """All trades. Event loop thread only."""
+    """The public trade tape of all instruments, and its subscribers. Event loop thread only."""
 
     def __init__(self, history: History[Any], turns: Turns) -> None:
         self._history = history
-        self._turns = turns
+        self._read_scheduler = turns
         self._readers = Readers[TradeSubscription]()
 
     def on_batch(self, batch: EventBatch) -> None:
-        """Tell the readers; call it after `History.on_batch`."""
+        """Publish a batch's trades. Call it after `EventIndex.on_batch`."""
         if not self._readers or not batch.kinds & _PRINTS.mask:
             return
         for excerpt in excerpts(batch, By.INSTRUMENT, self._readers):
@@ -130,7 +129,9 @@ class TradeFeed:
     def subscribe(self, instrument_id: int, start_seq: int) -> TradeSubscription:
         """Follow an instrument from `start_seq` (inclusive; 0 = from now); or HistoryGone."""
         self._history.refuse_start(start_seq)
-        reader = TradeSubscription(self, self._history, self._turns, instrument_id, start_seq)
+        reader = TradeSubscription(
+            self, self._history, self._read_scheduler, instrument_id, start_seq
+        )
         self._readers.add(instrument_id, reader)
         return reader
 
@@ -138,47 +139,50 @@ class TradeFeed:
         self, instrument_id: int, limit: int, before_trade_id: int = TRADE_ID_MAX
     ) -> list[TradeTick]:
         """At most `limit` trades with trade_id < `before_trade_id`, newest first."""
-        found = await self._turns.read(self._newest_first(instrument_id, before_trade_id, limit))
-        return self._as_they_are(instrument_id, found)
+        trades = await self._read_scheduler.read(
+            self._newest_first(instrument_id, before_trade_id, limit)
+        )
+        return self._with_revisions(instrument_id, trades)
 
     def _newest_first(
         self, instrument_id: int, before_trade_id: int, limit: int
     ) -> Iterator[TradeTick | None]:
-        """As `newest`; None for each trade that is another instrument's."""
+        """Yield the trades for `newest`, and None for each trade that it passes over."""
         history = self._history
-        done_from = history.last_seq + 1
-        oldest = before_trade_id
+        scanned_from_seq = history.last_seq + 1
+        oldest_trade_id = before_trade_id
         while True:
-            starts = history.trade_starts(instrument_id, oldest, SCAN_AT_ONCE)
-            for seq in starts:
-                if seq >= done_from:
+            batch_seqs = history.trade_starts(instrument_id, oldest_trade_id, SCAN_AT_ONCE)
+            for seq in batch_seqs:
+                if seq >= scanned_from_seq:
                     continue
                 try:
                     batch = history.batch_at(seq)
-                except HistoryGone:  # dropped meanwhile: the page ends here, as the next one would
+                except HistoryGone:
+                    # Retention removed the batch after the scan, so no older trade is left.
                     return
-                done_from = batch.head.first_seq
-                for tick in _before(batch, instrument_id, before_trade_id):
+                scanned_from_seq = batch.head.first_seq
+                for tick in _trades_before(batch, instrument_id, before_trade_id):
                     yield tick
                     if tick is not None:
-                        oldest = tick.trade.trade_id
+                        oldest_trade_id = tick.trade.trade_id
                         limit -= 1
                         if not limit:
                             return
-            if len(starts) < SCAN_AT_ONCE:
+            if len(batch_seqs) < SCAN_AT_ONCE:
                 return
 
-    def _as_they_are(self, instrument_id: int, found: list[TradeTick]) -> list[TradeTick]:
-        if not found:
-            return found
-        trade_ids = [tick.trade.trade_id for tick in found]
+    def _with_revisions(self, instrument_id: int, trades: list[TradeTick]) -> list[TradeTick]:
+        if not trades:
+            return trades
+        trade_ids = [tick.trade.trade_id for tick in trades]
         revisions = self._history.revisions(instrument_id, trade_ids[-1], trade_ids[0])
         if not revisions:
-            return found
-        return [tick._replace(revision=revisions.get(tick.trade.trade_id)) for tick in found]
+            return trades
+        return [tick._replace(revision=revisions.get(tick.trade.trade_id)) for tick in trades]
 
     def forget(self, reader: TradeSubscription) -> None:
-        """Stop feeding a reader; used by its `close`."""
+        """Remove a subscription. Called by its `close`."""
         self._readers.discard(reader.instrument_id, reader)
 
     def close(self) -> None:
@@ -187,7 +191,6 @@ class TradeFeed:
 
     @property
     def subscriber_count(self) -> int:
-        """Readers now."""
         return self._readers.count
 
 
@@ -200,7 +203,7 @@ def ticks(excerpt: Excerpt) -> list[TradeTick]:
     ]
 
 
-def _before(
+def _trades_before(
     batch: EventBatch, instrument_id: int, before_trade_id: int
 ) -> Iterator[TradeTick | None]:
     """The trades of an instrument with trade_id < the bound, newest first; None for others."""

@@ -1,11 +1,11 @@
 """The public trading state of each instrument: phase, auction call and halt.
 
-One `TradingState` an instrument, which anyone may see (RULEBOOK R6.1, R7). It tells nothing of
-orders or members. Invariant: after each batch it equals what the engine's `auction` view says.
+Anyone may see a `TradingState` (RULEBOOK R6.1, R7), because it reveals nothing about orders or
+members. Invariant: after each batch it equals the engine's `auction` view.
 
-A breaker trip (R7.3) is one event; whom it halts follows in the PhaseChanged events of the same
-command, or is whoever it had halted before, or who would open before its halt ends. Its last level
-bars the whole scope until the day ends.
+A circuit breaker trip (R7.3) is one event that does not list the instruments that it halts. They
+are those with a PhaseChanged in the same command, those that the breaker had already halted, and
+those that would open before the halt ends. The last level bars the whole scope until the day ends.
 """
 
 from __future__ import annotations
@@ -28,10 +28,10 @@ from exchange.model.market.matching_rules import IpoChanged, PriceBandChanged
 from exchange.model.market.trading_rules import BREAKER_LEVELS
 from exchange.model.store.record_store import RecordChanged
 
-_HELD_IN = frozenset({Phase.HALTED.value, Phase.CLOSED.value, Phase.POST_CLOSE.value})
-"""Phases in which the breaker's halt goes on."""
+_BREAKER_HALT_PHASES = frozenset({Phase.HALTED.value, Phase.CLOSED.value, Phase.POST_CLOSE.value})
+"""The phases that do not end a circuit breaker's halt."""
 
-_TELLING = kinds_of(
+_STATE_KINDS = kinds_of(
     PhaseChanged,
     Indicative,
     AuctionExtended,
@@ -47,7 +47,7 @@ _TELLING = kinds_of(
 
 
 class TradingState(NamedTuple):
-    """One instrument, as of event sequence number `seq`.
+    """An instrument's public trading status (phase, auction, halt, bands) as of event `seq`.
 
     Attributes:
         price, volume: what the call would uncross to now, 1e-9 quote units and base units; 0 =
@@ -85,19 +85,20 @@ class TradingState(NamedTuple):
 
 
 class TradingStates:
-    """The states of all instruments. Event loop thread only."""
+    """Tracks the public trading state of every instrument from events. Event loop thread only."""
 
     def __init__(self) -> None:
         self._states: dict[int, TradingState] = {}
         self.calls = ReopeningCalls()
         self._retired: set[int] = set()
-        self._reopenings: dict[int, int] = {}
+        self._reopen_ns: dict[int, int] = {}
         self._just_tripped: set[int] = set()
         self._command_no = -1
 
     def load(self, engine: Engine) -> None:
-        """Take over the states of the engine; used once, at start."""
-        seq, ts_ns = engine.next_event_seq - 1, engine.now_ns
+        """Copy the engine's states. Called once, at start."""
+        seq = engine.next_event_seq - 1
+        ts_ns = engine.now_ns
         self.calls.load(engine)
         for listed in engine.instruments():
             instrument_id = listed.instrument.instrument_id
@@ -113,7 +114,7 @@ class TradingStates:
                     reopen_ts_ns=view.reopen_ts_ns if listed.phase == Phase.HALTED else 0,
                     is_barred=view.is_barred,
                 )
-                self._reopenings[instrument_id] = view.reopen_ts_ns
+                self._reopen_ns[instrument_id] = view.reopen_ts_ns
             if risk := engine.instrument_risk(instrument_id):
                 state = state.within(risk.band)._replace(is_ipo=bool(risk.is_ipo))
             self._states[instrument_id] = state
@@ -121,21 +122,21 @@ class TradingStates:
                 self._retired.add(instrument_id)
 
     def restore(self, states: list[TradingState]) -> None:
-        """Take over states that `every` returned."""
+        """Load states that `every` returned."""
         self._states = {state.instrument_id: state for state in states}
-        self._reopenings = {state.instrument_id: state.reopen_ts_ns for state in states}
+        self._reopen_ns = {state.instrument_id: state.reopen_ts_ns for state in states}
 
     def on_batch(self, batch: EventBatch) -> list[TradingState]:
         """Fold one batch; the states that it changed, by instrument."""
-        if not batch.kinds & _TELLING.mask:
+        if not batch.kinds & _STATE_KINDS.mask:
             return []
         changed: set[int] = set()
         self._command_no = -1
-        for seq, command_no, event in batch.of_kinds(_TELLING):
+        for seq, command_no, event in batch.of_kinds(_STATE_KINDS):
             if command_no != self._command_no:
                 self._command_no = command_no
                 self._just_tripped.clear()
-            for state in self._after(event, batch.head.ts_ns):
+            for state in self._states_after(event, batch.head.ts_ns):
                 if state != self._states.get(state.instrument_id):
                     stamped = state._replace(seq=seq, ts_ns=batch.head.ts_ns)
                     self._states[state.instrument_id] = stamped
@@ -143,19 +144,19 @@ class TradingStates:
         return [self._states[instrument_id] for instrument_id in sorted(changed)]
 
     def of(self, instrument_id: int) -> TradingState:
-        """The state of an instrument; CLOSED for one that was never heard of."""
-        known = self._states.get(instrument_id)
-        return known or TradingState(instrument_id, 0, 0, Phase.CLOSED.value)
+        """The state of an instrument. An unknown instrument is CLOSED."""
+        state = self._states.get(instrument_id)
+        return state or TradingState(instrument_id, 0, 0, Phase.CLOSED.value)
 
     def every(self) -> list[TradingState]:
         """All states, by instrument."""
         return [self._states[instrument_id] for instrument_id in sorted(self._states)]
 
-    def _after(self, event: Event, ts_ns: int) -> list[TradingState]:
+    def _states_after(self, event: Event, ts_ns: int) -> list[TradingState]:
         """The states that an event changes, as they are after it."""
         match event:
             case PhaseChanged():
-                return [self._moved(event, ts_ns)]
+                return [self._after_phase_change(event, ts_ns)]
             case Indicative(instrument_id=instrument_id):
                 return [
                     self.of(instrument_id)._replace(
@@ -166,11 +167,12 @@ class TradingStates:
                     )
                 ]
             case AuctionExtended(instrument_id=instrument_id):
-                if not event.price:  # not for its price, but since another node took the lead
+                if not event.price:
+                    # A failover extended the call. That is not the price extension of R6.4.
                     return []
                 return [self.of(instrument_id)._replace(is_extended=True)]
             case BreakerTripped():
-                return self._tripped(event, ts_ns)
+                return self._after_trip(event, ts_ns)
             case TradingRulesChanged() | RecordChanged():
                 self.calls.follow(event)
                 return []
@@ -188,13 +190,15 @@ class TradingStates:
             case _:
                 return []
 
-    def _moved(self, event: PhaseChanged, ts_ns: int) -> TradingState:
-        instrument_id, phase = event.instrument_id, event.phase
-        # Opening ends the breaker's halt, unless it tripped it; so does a halt that goes on.
-        ends = phase not in _HELD_IN and instrument_id not in self._just_tripped
-        if ends or phase == event.previous:
-            self._reopenings.pop(instrument_id, None)
-        reopen_ts_ns = self._reopenings.get(instrument_id, 0) if phase == Phase.HALTED else 0
+    def _after_phase_change(self, event: PhaseChanged, ts_ns: int) -> TradingState:
+        instrument_id = event.instrument_id
+        phase = event.phase
+        # An opening ends the breaker's halt, unless that same opening tripped the breaker.
+        # An event that repeats the phase also ends it: the halt continues without a reopening time.
+        opens = phase not in _BREAKER_HALT_PHASES and instrument_id not in self._just_tripped
+        if opens or phase == event.previous:
+            self._reopen_ns.pop(instrument_id, None)
+        reopen_ts_ns = self._reopen_ns.get(instrument_id, 0) if phase == Phase.HALTED else 0
         state = self.of(instrument_id)
         return TradingState(
             instrument_id,
@@ -209,18 +213,21 @@ class TradingStates:
             is_ipo=state.is_ipo,
         )
 
-    def _tripped(self, event: BreakerTripped, ts_ns: int) -> list[TradingState]:
+    def _after_trip(self, event: BreakerTripped, ts_ns: int) -> list[TradingState]:
         scope = [event.instrument_id]
         if event.scope == BreakerScope.MARKET:
-            scope = [number for number in sorted(self._states) if number not in self._retired]
-        starts = {one: self.calls.start_ns(one, event.reopen_ts_ns, ts_ns) for one in scope}
-        self._reopenings |= starts
+            scope = sorted(self._states.keys() - self._retired)
+        call_starts = {
+            instrument_id: self.calls.start_ns(instrument_id, event.reopen_ts_ns, ts_ns)
+            for instrument_id in scope
+        }
+        self._reopen_ns |= call_starts
         self._just_tripped.update(scope)
-        is_last = event.level == BREAKER_LEVELS
+        is_last_level = event.level == BREAKER_LEVELS
         return [
             state._replace(
-                reopen_ts_ns=starts[state.instrument_id] if state.phase == Phase.HALTED else 0,
-                is_barred=state.is_barred or is_last,
+                reopen_ts_ns=call_starts[state.instrument_id] if state.phase == Phase.HALTED else 0,
+                is_barred=state.is_barred or is_last_level,
             )
             for state in map(self.of, scope)
         ]

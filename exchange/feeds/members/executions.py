@@ -18,31 +18,34 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.excerpt import EXCERPT_EVENTS, By, Excerpt, excerpts
 
 QUEUE_EVENTS = 32_768
-"""Events that a reader may be behind before it is dropped; history serves it when it returns. Not
-batches, of which one may hold thousands: about 5 MB for a reader who stands still."""
+"""How many events a subscriber may fall behind before it is disconnected and must resume from the
+event index. The limit counts events because one batch may hold thousands. A subscriber that reads
+nothing costs about 5 MB."""
 
 LARGE_EVENTS = 32_768
-"""A batch with more (a mass cancel, a kill switch) is taken apart by each reader for itself, part
-by part: in one go that would hold up all others, and be too much for any queue."""
+"""A batch with more events, such as a mass cancel, is queued whole, and each subscriber splits it
+as it reads. Splitting it at once would block the event loop and overflow every queue."""
 
 LARGE_WEIGHT = QUEUE_EVENTS // 8
-"""What such a batch counts in the queue, where its bytes are all that it holds."""
+"""The weight of a large batch in a queue. It is low because the queue holds only its bytes."""
 
 PAGE = 512
-"""Batches of history found per index scan."""
+"""How many batches one index scan finds."""
 
 LINGER_S = 0.005
 """A reader of one source is woken for the events of other sources at most this often."""
 
 
 class ExecutionSubscription:
-    """One member's order events from `start_seq` on; `history()`, then `live()`, then `close()`.
+    """A subscription to one member's execution reports from `start_seq` on.
+
+    Call `history`, then `live` repeatedly, then `close`.
 
     With an `account_id` it gets only events about that account, however busy the others are. With
     a `source_prefix` it gets only those that `of_source` keeps.
 
     Attributes:
-        told_seq: how far `history` has come.
+        published_seq: the last event that `history` has covered.
     """
 
     def __init__(
@@ -59,9 +62,9 @@ class ExecutionSubscription:
         self.member_id, self.account_id = owner
         self._feed = feed
         self._history = history
-        self._turns = turns
+        self._read_scheduler = turns
         self._live = LiveQueue[Excerpt | Iterator[Excerpt]](QUEUE_EVENTS)
-        self._got: deque[Excerpt | Iterator[Excerpt]] = deque()
+        self._dequeued: deque[Excerpt | Iterator[Excerpt]] = deque()
         self._live_from = history.last_seq + 1
         self._start_seq = start_seq or self._live_from
         self.told_seq = self._start_seq - 1
@@ -69,84 +72,89 @@ class ExecutionSubscription:
     def put(self, excerpt: Excerpt) -> None:
         """Queue live events."""
         if not self._prefix:
-            self._live.put(self._of_member(excerpt), excerpt.first_seq, excerpt.count)
-        elif kept := of_source(excerpt, self._prefix):
-            is_own = self._prefix in kept.raw
-            self._live.put(self._of_member(kept), kept.first_seq, kept.count, wakes=is_own)
+            self._live.put(self._with_member_id(excerpt), excerpt.first_seq, excerpt.count)
+        elif filtered := of_source(excerpt, self._prefix):
+            is_own = self._prefix in filtered.raw
+            self._live.put(
+                self._with_member_id(filtered), filtered.first_seq, filtered.count, wakes=is_own
+            )
             if not is_own:
                 self._feed.wake_soon(self._live)
 
-    def _of_member(self, excerpt: Excerpt) -> Excerpt:
+    def _with_member_id(self, excerpt: Excerpt) -> Excerpt:
         return replace(excerpt, owner_id=self.member_id) if self.account_id else excerpt
 
     def put_large(self, batch: EventBatch) -> None:
         """Queue a live batch that is taken apart when it is read."""
-        self._live.put(self._mine(batch), batch.head.first_seq, LARGE_WEIGHT)
+        self._live.put(self._excerpts_in(batch), batch.head.first_seq, LARGE_WEIGHT)
 
-    def _mine(self, batch: EventBatch) -> Iterator[Excerpt]:
-        by, owner = (
-            (By.ACCOUNT, self.account_id) if self.account_id else (By.MEMBER, self.member_id)
-        )
-        found = excerpts(batch, by, (owner,), self._start_seq)
+    def _excerpts_in(self, batch: EventBatch) -> Iterator[Excerpt]:
+        by = By.ACCOUNT if self.account_id else By.MEMBER
+        owner_id = self.account_id or self.member_id
+        own_excerpts = excerpts(batch, by, (owner_id,), self._start_seq)
         if self._prefix:
-            found = filter(None, (of_source(excerpt, self._prefix) for excerpt in found))
-        return map(self._of_member, found)
+            own_excerpts = filter(
+                None, (of_source(excerpt, self._prefix) for excerpt in own_excerpts)
+            )
+        return map(self._of_member, own_excerpts)
 
     async def history(self) -> AsyncIterator[list[Excerpt]]:
-        """What happened from start_seq up to the moment of subscription, in pages."""
+        """Events from `start_seq` up to the moment of subscription, in pages."""
         if self._start_seq < self._live_from:
-            async for page in self._turns.pages(self._past()):
-                if page or self.account_id or self._prefix:  # an empty one: the search goes on
+            async for page in self._read_scheduler.pages(self._stored_excerpts()):
+                # A filtered search can be long, and an empty page shows that it still runs.
+                if page or self.account_id or self._prefix:
                     yield page
 
-    def _past(self) -> Iterator[Excerpt | None]:
+    def _stored_excerpts(self) -> Iterator[Excerpt | None]:
+        """Yield the stored events, and None after each batch so that the caller may pause."""
         seq = self._start_seq
         while True:
-            found = self._history.member_batches(self.member_id, seq, PAGE)
-            for first_seq in found:
+            batch_seqs = self._history.member_batches(self.member_id, seq, PAGE)
+            for first_seq in batch_seqs:
                 if first_seq >= self._live_from:
                     return
                 batch = self._history.batch_at(first_seq)
-                yield from self._mine(batch)
+                yield from self._excerpts_in(batch)
                 self.told_seq = batch.head.last_seq
                 seq = self.told_seq + 1
                 yield None
-            if len(found) < PAGE:
+            if len(batch_seqs) < PAGE:
                 return
 
     async def live(self) -> list[Excerpt]:
-        """Live events that wait, at least one; [] when the feed is closed; SlowReader if cut."""
+        """Wait for events. Returns [] once closed; raises SlowReader after an overflow."""
         while True:
-            if not self._got:
-                self._got.extend(await self._live.get())
-            if not self._got:
+            if not self._dequeued:
+                self._dequeued.extend(await self._live.get())
+            if not self._dequeued:
                 return []
-            first = self._got.popleft()
-            if isinstance(first, Excerpt):
-                return [first, *self._small()]
-            if part := list(islice(first, TAKEN_WEIGHT // EXCERPT_EVENTS)):
-                self._got.appendleft(first)
+            item = self._dequeued.popleft()
+            if isinstance(item, Excerpt):
+                return [item, *self._take_excerpts()]
+            if part := list(islice(item, TAKEN_WEIGHT // EXCERPT_EVENTS)):
+                self._dequeued.appendleft(item)
                 return part
 
-    def _small(self) -> Iterator[Excerpt]:
-        while self._got and isinstance(self._got[0], Excerpt):
-            yield self._got[0]
-            self._got.popleft()
+    def _take_excerpts(self) -> Iterator[Excerpt]:
+        """Take the dequeued excerpts up to the next large batch."""
+        while self._dequeued and isinstance(self._dequeued[0], Excerpt):
+            yield self._dequeued[0]
+            self._dequeued.popleft()
 
     def close(self) -> None:
-        """Stop following."""
         self._live.close()
         self._feed.forget(self)
 
 
 class ExecutionFeed:
-    """All members' order events. Event loop thread only."""
+    """The private feed of all members' execution reports. Event loop thread only."""
 
     def __init__(self, history: History[Any], turns: Turns) -> None:
         self._history = history
-        self._turns = turns
+        self._read_scheduler = turns
         self._readers = {by: Readers[ExecutionSubscription]() for by in (By.MEMBER, By.ACCOUNT)}
-        self._all: dict[ExecutionSubscription, None] = {}
+        self._subscriptions: dict[ExecutionSubscription, None] = {}
         self._lingering: dict[LiveQueue[Any], None] | None = None
 
     def wake_soon(self, queue: LiveQueue[Any]) -> None:
@@ -166,12 +174,15 @@ class ExecutionFeed:
             asyncio.get_running_loop().call_later(LINGER_S, self._wake_lingering)
 
     def on_batch(self, batch: EventBatch) -> None:
-        """Tell the readers; call it after `History.on_batch`."""
-        if not self._all:
+        """Publish a batch's order events. Call it after `EventIndex.on_batch`."""
+        if not self._subscriptions:
             return
         if batch.head.event_count > LARGE_EVENTS:
             members = set(batch.overview.concerned.members)
-            for reader in [one for one in self._all if one.member_id in members]:
+            concerned_readers = [
+                reader for reader in self._subscriptions if reader.member_id in members
+            ]
+            for reader in concerned_readers:
                 reader.put_large(batch)
             return
         for by, readers in self._readers.items():
@@ -190,17 +201,18 @@ class ExecutionFeed:
         self._history.refuse_start(start_seq)
         owner = (member_id, account_id)
         reader = ExecutionSubscription(
-            self, self._history, self._turns, owner, start_seq, source_prefix=source_prefix
+            self, self._history, self._read_scheduler, owner, start_seq, source_prefix=source_prefix
         )
-        self._readers[By.ACCOUNT if account_id else By.MEMBER].add(account_id or member_id, reader)
-        self._all[reader] = None
+        readers = self._readers[By.ACCOUNT if account_id else By.MEMBER]
+        readers.add(account_id or member_id, reader)
+        self._subscriptions[reader] = None
         return reader
 
     def forget(self, reader: ExecutionSubscription) -> None:
-        """Stop feeding a reader; used by its `close`."""
+        """Remove a subscription. Called by its `close`."""
         readers = self._readers[By.ACCOUNT if reader.account_id else By.MEMBER]
         readers.discard(reader.account_id or reader.member_id, reader)
-        self._all.pop(reader, None)
+        self._subscriptions.pop(reader, None)
 
     def close(self) -> None:
         """End all subscriptions (the node stops)."""
@@ -209,5 +221,4 @@ class ExecutionFeed:
 
     @property
     def subscriber_count(self) -> int:
-        """Readers now."""
-        return len(self._all)
+        return len(self._subscriptions)

@@ -12,21 +12,23 @@ from exchange.model.market.dark import is_dark
 from exchange.model.money.margin import LiquidationOrdered
 from exchange.model.orders.forced import DELEVERAGING, LIQUIDATION
 
-_ORDERED, _WITH_TRADES = kinds_of(LiquidationOrdered), kinds_of(LiquidationOrdered, Trade)
+_ORDERED = kinds_of(LiquidationOrdered)
+_WITH_TRADES = kinds_of(LiquidationOrdered, Trade)
 
 
 def forced_orders(batches: Sequence[EventBatch]) -> dict[int, str]:
     """LIQUIDATION or DELEVERAGING by order id. Such an order ends in the batch where it begins."""
-    found = {}
+    reasons = {}
     for batch in having(batches, _ORDERED):
         for _, _, event in batch.of_kinds(_WITH_TRADES):
             if isinstance(event, LiquidationOrdered):
-                found[event.order_id] = LIQUIDATION
+                reasons[event.order_id] = LIQUIDATION
             elif isinstance(event, Trade) and is_dark(event.buy.flags):
-                ids = event.buy.order_id, event.sell.order_id
-                if min(ids) in found:
-                    found.setdefault(max(ids), DELEVERAGING)  # unless it offsets a hedge
-    return found
+                order_ids = event.buy.order_id, event.sell.order_id
+                if min(order_ids) in reasons:
+                    # The other side is deleveraged, unless it is the liquidated leg of a hedge.
+                    reasons.setdefault(max(order_ids), DELEVERAGING)
+    return reasons
 
 
 def perpetual_closings(
@@ -34,13 +36,16 @@ def perpetual_closings(
 ) -> Iterator[OrderState]:
     """The forced orders in perpetuals that traded, each as of its last fill.
 
-    Without a `directory` it goes by their source, which from rules version 11 the liquidation of a
-    margin account has too.
+    Without a `directory` they are recognised by having a source. From rules version 11, that also
+    matches the liquidation of a margin account.
     """
-    forced, last = forced_orders([batch]), {}
-    for _, _, event in batch.of_kinds(_WITH_TRADES) if forced else ():
-        if isinstance(event, Trade) and (
-            directory is None or directory.perpetual(event.instrument_id)
-        ):
-            last.update({order.order_id: order for order in (event.buy, event.sell)})
-    return (order for key, order in last.items() if key in forced and order.source)
+    forced = forced_orders([batch])
+    last_states = {}
+    if forced:
+        for _, _, event in batch.of_kinds(_WITH_TRADES):
+            if not isinstance(event, Trade):
+                continue
+            if directory is None or directory.perpetual(event.instrument_id):
+                last_states[event.buy.order_id] = event.buy
+                last_states[event.sell.order_id] = event.sell
+    return (order for order in last_states.values() if order.order_id in forced and order.source)

@@ -21,7 +21,10 @@ SUBJECTS = {
 
 
 class MarginAlert(NamedTuple):
-    """`kind` is WARNING or a `MarginCallStatus`. `data` has the figures of the text."""
+    """A margin call or warning, worded for the account's owner.
+
+    `kind` is WARNING or the name of a `MarginCallStatus`. `data` has the figures of the text.
+    """
 
     kind: str
     member: str
@@ -34,15 +37,17 @@ class MarginAlert(NamedTuple):
 def margin_alert(event: MarginCall | MarginWarning, directory: Directory) -> MarginAlert:
     """The alert of an event, given the directory of its shard."""
     member, account = directory.target_names(KillScope.ACCOUNT, event.account_id)
-    least = event.requirement if isinstance(event, MarginCall) else event.maintenance
-    equity, needed = (decimal_text(amount, CASH_DECIMALS) for amount in (event.equity, least))
+    requirement = event.requirement if isinstance(event, MarginCall) else event.maintenance
+    equity = decimal_text(event.equity, CASH_DECIMALS)
+    needed = decimal_text(requirement, CASH_DECIMALS)
     data = {"equity": equity, "requirement": needed, "currency": event.currency}
     text = f"Account {account} has equity of {equity} {event.currency}"
     if isinstance(event, MarginWarning):
         symbol = directory.symbol(event.instrument_id)
         data |= {"symbol": symbol, "mode": "isolated" if event.is_isolated else "cross"}
         side = PositionSide(event.position_side).name.lower() if event.position_side else ""
-        data |= {"position_side": side} if side else {}
+        if side:
+            data["position_side"] = side
         pool = (
             f"isolated {symbol} {side or 'position'}"
             if event.is_isolated

@@ -25,21 +25,27 @@ from exchange.model.units import CASH_DECIMALS, NS_PER_S
 log = logging.getLogger("lockstep.node")
 
 KEPT = 1000
-"""Notices of one member."""
+"""How many notices are kept for each member."""
 LOGGED_PER_S = 20
-"""Liquidations in the node's log. A line for each would hold up orders during a crash."""
+"""How many liquidations are logged a second. A line for each would delay orders in a crash."""
 ALARM_NS = 60 * NS_PER_S
 """How long a runaway warning keeps the operators' alarm raised."""
 
-WARNING, TRIP, LIQUIDATION = "runaway_warning", "runaway_trip", "liquidation"
-MARGIN_WARNING, DELEVERAGING = "margin_warning", "deleveraging"
+WARNING = "runaway_warning"
+TRIP = "runaway_trip"
+LIQUIDATION = "liquidation"
+MARGIN_WARNING = "margin_warning"
+DELEVERAGING = "deleveraging"
 
 _NOTICED = kinds_of(RunawayAlert, LiquidationOrdered, MarginWarning)
 _WITH_TRADES = kinds_of(RunawayAlert, LiquidationOrdered, MarginWarning, Trade)
 
 
 class RiskNotice(NamedTuple):
-    """One event, by name. `account_id` is 0 if it concerns the whole member."""
+    """A runaway alert, margin warning or forced trade, worded for people.
+
+    `account_id` is 0 if it concerns the whole member.
+    """
 
     seq: int
     ts_ns: int
@@ -56,14 +62,15 @@ class RiskNotice(NamedTuple):
 def risk_notice(
     event: RunawayAlert | LiquidationOrdered, seq: int, ts_ns: int, directory: Directory
 ) -> RiskNotice:
-    """The notice of an event."""
     if isinstance(event, RunawayAlert):
-        names = directory.target_names(event.scope, event.target_id)
+        member, account_name = directory.target_names(event.scope, event.target_id)
         account_id = event.target_id if event.scope == KillScope.ACCOUNT else 0
-        kind, text = TRIP if event.tripped else WARNING, _alert_text(event)
-        return RiskNotice(seq, ts_ns, kind, event.member_id, account_id, *names, text)
-    account, listed = directory.account(event.account_id), directory.instrument(event.instrument_id)
-    names = directory.target_names(KillScope.ACCOUNT, event.account_id)
+        kind = TRIP if event.tripped else WARNING
+        text = _alert_text(event)
+        return RiskNotice(seq, ts_ns, kind, event.member_id, account_id, member, account_name, text)
+    account = directory.account(event.account_id)
+    listed = directory.instrument(event.instrument_id)
+    member, account_name = directory.target_names(KillScope.ACCOUNT, event.account_id)
     symbol = directory.symbol(event.instrument_id)
     qty = decimal_text(abs(event.qty), listed.qty_decimals if listed else 0)
     equity, requirement, target = map(_cash, (event.equity, event.requirement, event.target))
@@ -72,21 +79,42 @@ def risk_notice(
         f"{' as one leg of a hedged position' if event.is_strategy else ''}: equity of {equity} "
         f"{event.currency} is below the target of {target} (requirement {requirement})"
     )
-    ids = (account.member_id if account else 0, event.account_id)
-    return RiskNotice(seq, ts_ns, LIQUIDATION, *ids, *names, text, symbol, event.order_id)
+    return RiskNotice(
+        seq=seq,
+        ts_ns=ts_ns,
+        kind=LIQUIDATION,
+        member_id=account.member_id if account else 0,
+        account_id=event.account_id,
+        member=member,
+        account=account_name,
+        text=text,
+        symbol=symbol,
+        order_id=event.order_id,
+    )
 
 
 def _warning_notice(event: MarginWarning, seq: int, ts_ns: int, directory: Directory) -> RiskNotice:
-    alert, account = margin_alert(event, directory), directory.account(event.account_id)
-    whose = (account.member_id if account else 0, event.account_id, alert.member, alert.account)
-    return RiskNotice(seq, ts_ns, MARGIN_WARNING, *whose, alert.text, alert.data["symbol"])
+    alert = margin_alert(event, directory)
+    account = directory.account(event.account_id)
+    return RiskNotice(
+        seq=seq,
+        ts_ns=ts_ns,
+        kind=MARGIN_WARNING,
+        member_id=account.member_id if account else 0,
+        account_id=event.account_id,
+        member=alert.member,
+        account=alert.account,
+        text=alert.text,
+        symbol=alert.data["symbol"],
+    )
 
 
 def _deleveraging_notice(
     trade: Trade, seq: int, ts_ns: int, directory: Directory
 ) -> RiskNotice | None:
     buys = trade.buy.source == forced.DELEVERAGING
-    order, listed = trade.buy if buys else trade.sell, directory.instrument(trade.instrument_id)
+    order = trade.buy if buys else trade.sell
+    listed = directory.instrument(trade.instrument_id)
     if order.source != forced.DELEVERAGING or listed is None:
         return None
     text = (
@@ -94,9 +122,19 @@ def _deleveraging_notice(
         f"{listed.symbol} at {PriceScale.of(listed).text(trade.price)}: the market could not take "
         "another account's bankrupt position"
     )
-    names = directory.target_names(KillScope.ACCOUNT, order.account_id)
-    whose = (order.member_id, order.account_id, *names)
-    return RiskNotice(seq, ts_ns, DELEVERAGING, *whose, text, listed.symbol, order.order_id)
+    member, account = directory.target_names(KillScope.ACCOUNT, order.account_id)
+    return RiskNotice(
+        seq=seq,
+        ts_ns=ts_ns,
+        kind=DELEVERAGING,
+        member_id=order.member_id,
+        account_id=order.account_id,
+        member=member,
+        account=account,
+        text=text,
+        symbol=listed.symbol,
+        order_id=order.order_id,
+    )
 
 
 def _alert_text(alert: RunawayAlert) -> str:
@@ -114,30 +152,33 @@ def _cash(amount: int) -> str:
 
 
 class RiskNotices:
-    """The newest notices since this process started. Event loop thread only."""
+    """Each member's newest risk notices since this process started. Event loop thread only."""
 
     def __init__(self, directory: Directory) -> None:
         self._directory = directory
         self._by_member: dict[int, deque[RiskNotice]] = {}
         self._alarming: dict[tuple[int, int], RiskNotice] = {}
-        self._logged = (0, 0)  # a second, and its liquidations
+        self._log_second = 0
+        self._liquidations_in_second = 0
 
     def on_batch(self, batch: EventBatch) -> None:
-        """Fold one batch."""
         if not batch.kinds & _NOTICED.mask:
             return
-        may_deleverage = forced.DELEVERAGING.encode() in batch.raw  # trades are slow to decode
+        # Trades are slow to decode, so they are skipped unless the bytes name a deleveraging.
+        may_deleverage = forced.DELEVERAGING.encode() in batch.raw
         for seq, _, event in batch.of_kinds(_WITH_TRADES if may_deleverage else _NOTICED):
             if isinstance(event, Trade):  # a deleveraging shares the batch of its liquidation
-                if found := _deleveraging_notice(event, seq, batch.head.ts_ns, self._directory):
-                    self._keep(found)
+                if deleveraging := _deleveraging_notice(
+                    event, seq, batch.head.ts_ns, self._directory
+                ):
+                    self._keep(deleveraging)
             elif isinstance(event, MarginWarning):
                 self._keep(_warning_notice(event, seq, batch.head.ts_ns, self._directory))
             elif isinstance(event, RunawayAlert | LiquidationOrdered):
                 notice = risk_notice(event, seq, batch.head.ts_ns, self._directory)
                 self._keep(notice)
-                known = self._alarming.get(_target(notice))
-                is_tripped = known and self._is_tripped(known)
+                alarming = self._alarming.get(_target(notice))
+                is_tripped = alarming and self._is_tripped(alarming)
                 if notice.kind == TRIP or (notice.kind == WARNING and not is_tripped):
                     self._alarming[_target(notice)] = notice
                 self._log(notice)
@@ -146,38 +187,48 @@ class RiskNotices:
         self._by_member.setdefault(notice.member_id, deque(maxlen=KEPT)).append(notice)
 
     def _log(self, notice: RiskNotice) -> None:
-        second, count = self._logged
         if notice.kind == LIQUIDATION:
-            count = count + 1 if second == notice.ts_ns // NS_PER_S else 1
-            self._logged = (notice.ts_ns // NS_PER_S, count)
+            second = notice.ts_ns // NS_PER_S
+            if second != self._log_second:
+                self._log_second = second
+                self._liquidations_in_second = 0
+            self._liquidations_in_second += 1
+        count = self._liquidations_in_second
         if notice.kind != LIQUIDATION or count <= LOGGED_PER_S:
             log.warning("%s", _sentence(notice))
         elif count == LOGGED_PER_S + 1:
             log.warning("more liquidations follow in this second; the audit trail has them all")
 
     def newest(self, member_id: int, account_id: int, before: int) -> Iterator[RiskNotice]:
-        """Those of a member and account (0 = all) before a sequence number (0 = any)."""
-        kept = [self._by_member.get(member_id, deque())] if member_id else self._by_member.values()
-        for notice in heapq.merge(*map(reversed, kept), reverse=True):
-            if account_id in {0, notice.account_id} and not 0 < before <= notice.seq:
+        """The notices of a member and account (0 = all) before an event (0 = any), newest first."""
+        queues = (
+            [self._by_member.get(member_id, deque())] if member_id else self._by_member.values()
+        )
+        for notice in heapq.merge(*map(reversed, queues), reverse=True):
+            is_too_new = 0 < before <= notice.seq
+            if account_id in {0, notice.account_id} and not is_too_new:
                 yield notice
 
     def alarm(self, now_ns: int) -> str:
-        """The operators' alarm: trips until their kill switch is released, warnings a while."""
+        """The text of the operators' alarm, or "".
+
+        A trip raises it until its kill switch is released, and a warning for ALARM_NS.
+        """
         self._alarming = {
             target: notice
             for target, notice in self._alarming.items()
-            if (
-                self._is_tripped(notice)
-                if notice.kind == TRIP
-                else now_ns < notice.ts_ns + ALARM_NS
-            )
+            if self._still_alarms(notice, now_ns)
         }
         if not self._alarming:
             return ""
         worst = max(self._alarming.values(), key=lambda notice: (notice.kind == TRIP, notice.seq))
         more = f" (and {len(self._alarming) - 1} more)" if len(self._alarming) > 1 else ""
         return f"{_sentence(worst)}{more}; see `exctl runaway notices`"
+
+    def _still_alarms(self, notice: RiskNotice, now_ns: int) -> bool:
+        if notice.kind == TRIP:
+            return self._is_tripped(notice)
+        return now_ns < notice.ts_ns + ALARM_NS
 
     def _is_tripped(self, notice: RiskNotice) -> bool:
         return notice.kind == TRIP and self._directory.is_killed(*_target(notice))
@@ -190,5 +241,5 @@ def _target(notice: RiskNotice) -> tuple[int, int]:
 
 
 def _sentence(notice: RiskNotice) -> str:
-    whose = f"{notice.member}/{notice.account}".removesuffix("/")
-    return f"{notice.kind.replace('_', ' ')} for {whose}: {notice.text}"
+    owner = f"{notice.member}/{notice.account}".removesuffix("/")
+    return f"{notice.kind.replace('_', ' ')} for {owner}: {notice.text}"

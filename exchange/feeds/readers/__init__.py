@@ -1,1 +1,1 @@
-"""Delivery to readers: queues, time budgets, lag and SoupBinTCP sessions."""
+"""Delivery to subscribers: bounded queues, time budgets and lag."""

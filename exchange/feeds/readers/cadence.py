@@ -20,23 +20,23 @@ BURST_S = 0.02
 
 
 class Cadence:
-    """One budget. Event loop thread only."""
+    """Throttles a feed's publishing to a share of the event loop's time. Event loop thread only."""
 
     def __init__(self, share: float = NODE_SHARE) -> None:
         self._share = share
-        self._paid_at = 0.0
+        self._next_publish_at = 0.0
         self._waiting: dict[Callable[[], None], None] = {}
 
     def charge(self, messages: int, seconds: float = 0.0) -> None:
         """Account for messages sent and for other work."""
         earliest = time.monotonic() - BURST_S / self._share
         cost_s = messages * MESSAGE_S + seconds
-        self._paid_at = max(self._paid_at, earliest) + cost_s / self._share
+        self._next_publish_at = max(self._next_publish_at, earliest) + cost_s / self._share
 
     def request(self, publish: Callable[[], None]) -> None:
         """Call `publish` now if there is budget, otherwise once as soon as there is."""
         if not self._waiting:
-            delay_s = self._paid_at - time.monotonic()
+            delay_s = self._next_publish_at - time.monotonic()
             if delay_s <= 0:
                 publish()
                 return
@@ -46,11 +46,12 @@ class Cadence:
     async def sent(self, messages: int) -> None:
         """Account for one reader's messages and wait until it may send again."""
         self.charge(messages)
-        turn = asyncio.Event()
-        self.request(turn.set)
-        await turn.wait()
+        may_send = asyncio.Event()
+        self.request(may_send.set)
+        await may_send.wait()
 
     def _release(self) -> None:
-        waiting, self._waiting = self._waiting, {}
+        waiting = self._waiting
+        self._waiting = {}
         for publish in waiting:
             publish()

@@ -1,4 +1,4 @@
-"""Wakes readers of the raw event stream. They read from the history, so nothing is queued."""
+"""Wake the readers of the raw event stream. They read the event index, so nothing is queued."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from exchange.model.wire.codec import BatchHead
 
 
 class EventReader:
-    """One open stream.
+    """The wake-up signal of one open stream of raw events.
 
     Attributes:
-        skipped: the last batch that its latest wait has passed over.
+        skipped: the head of the last batch that its latest wait ignored.
     """
 
     def __init__(self) -> None:
@@ -50,7 +50,8 @@ class EventReader:
 
     async def wait(self, timeout_s: float, mask: int = 0) -> bool:
         """Wait for a batch with one of some kinds (0 = any) or the feed's end; False on timeout."""
-        self._mask, self.skipped = mask, None
+        self._mask = mask
+        self.skipped = None
         self.wake.clear()
         try:
             async with asyncio.timeout(timeout_s):
@@ -60,14 +61,13 @@ class EventReader:
 
 
 class EventFeed:
-    """The readers of all events. Event loop thread only."""
+    """Wakes the open streams of raw events when new batches are stored. Event loop thread only."""
 
     def __init__(self) -> None:
         self._readers: set[EventReader] = set()
 
     @property
     def subscriber_count(self) -> int:
-        """Open streams."""
         return len(self._readers)
 
     @contextmanager
@@ -81,7 +81,7 @@ class EventFeed:
             self._readers.discard(reader)
 
     def notify(self, batches: Sequence[EventBatch] | None = None) -> None:
-        """The history has new batches. If they are not given, every reader wakes."""
+        """Announce new batches in the event index. Without `batches`, every reader wakes."""
         for reader in self._readers:
             if batches is None:
                 reader.wake.set()

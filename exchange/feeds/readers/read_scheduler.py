@@ -15,62 +15,68 @@ from typing import TypeVar
 Row = TypeVar("Row")
 
 SLICE_S = 0.001
-"""A slice ends with the row during which this has passed."""
+"""The length of a slice. The row that is being read when it runs out is finished first."""
 
 MOVES_S = 0.1
-"""How long after an entry of the log the next one is expected."""
+"""How long the market counts as active after a log entry."""
 
 
 class Turns:
-    """The line of all readers of a node. Event loop thread only."""
+    """Time-slices long reads, such as history queries, so that they do not delay orders.
+
+    One reader runs at a time. Event loop thread only.
+    """
 
     def __init__(self) -> None:
-        self._line = asyncio.Lock()
-        self._taken_s = 0.0
-        self._moved_at = 0.0
+        self._lock = asyncio.Lock()
+        self._used_s = 0.0
+        self._last_entry_at = 0.0
 
     def give_way(self) -> None:
-        """The market moves: for MOVES_S from now on readers leave half of the time to others."""
-        self._moved_at = time.perf_counter()
+        """Note market activity. For the next MOVES_S, readers get at most half of the time."""
+        self._last_entry_at = time.perf_counter()
 
     @asynccontextmanager
     async def slice(self, length_s: float = 0.0) -> AsyncIterator[float]:
-        """While one reader reads, here or on another thread; gives the time at which to end.
+        """Hold one time slice, for a read on this thread or another, and yield its deadline.
 
-        The time is `time.perf_counter()`. `length_s` 0 means SLICE_S.
+        The deadline is a `time.perf_counter()` value. A `length_s` of 0 means SLICE_S.
         """
-        async with self._line:
-            begun = time.perf_counter()
+        async with self._lock:
+            started_at = time.perf_counter()
             try:
-                yield begun + (length_s or SLICE_S) - self._taken_s
+                yield started_at + (length_s or SLICE_S) - self._used_s
             finally:
                 now = time.perf_counter()
-                self._taken_s += now - begun
-                if self._taken_s >= SLICE_S:
-                    taken_s, self._taken_s = self._taken_s, 0.0
-                    await asyncio.sleep(taken_s if now - self._moved_at < MOVES_S else 0)
+                self._used_s += now - started_at
+                if self._used_s >= SLICE_S:
+                    used_s = self._used_s
+                    self._used_s = 0.0
+                    is_market_active = now - self._last_entry_at < MOVES_S
+                    await asyncio.sleep(used_s if is_market_active else 0)
 
     async def pages(
         self, rows: Iterable[Row | None], slice_s: float = 0.0
     ) -> AsyncIterator[list[Row]]:
-        """Rows that are made as they are asked for: what each slice gave, maybe nothing.
+        """Consume a lazy iterable slice by slice, and yield each slice's rows, which may be none.
 
-        A None is no row: it tells that something was looked at in vain, which takes time too.
+        The iterable yields None for work that produced no row, so that such work can end a slice
+        too.
         """
-        rest = iter(rows)
+        remaining_rows = iter(rows)
         is_done = False
         while not is_done:
             page: list[Row] = []
-            async with self.slice(slice_s) as end:
+            async with self.slice(slice_s) as deadline:
                 is_done = True
-                for row in rest:
+                for row in remaining_rows:
                     if row is not None:
                         page.append(row)
-                    if time.perf_counter() >= end:
+                    if time.perf_counter() >= deadline:
                         is_done = False
                         break
             yield page
 
     async def read(self, rows: Iterable[Row | None]) -> list[Row]:
-        """All rows, as `pages`."""
+        """Consume a lazy iterable slice by slice, and return all of its rows."""
         return [row async for page in self.pages(rows) for row in page]

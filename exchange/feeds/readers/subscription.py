@@ -16,15 +16,15 @@ from exchange.model.store.histories import Fork
 T = TypeVar("T")
 
 EVERY = 0
-"""Followed instead of an instrument: all of them, also those to come."""
+"""The instrument id that subscribes to all instruments, including those listed later."""
 
 TAKEN_WEIGHT = 4096
-"""What a reader takes at a time. It holds that while its client does not read, and nothing more
-once it was cut."""
+"""The most weight that one `LiveQueue.get` returns. After an overflow, this is all the memory that
+a stalled client still holds."""
 
 
 class SlowReader(ExchangeError):
-    """The reader fell behind and was dropped; subscribe again from `resume_seq`."""
+    """A subscriber fell too far behind and was dropped. It can resume from `resume_seq`."""
 
     def __init__(self, resume_seq: int) -> None:
         super().__init__(f"the reader is too slow and was dropped; resume from seq {resume_seq}")
@@ -32,7 +32,7 @@ class SlowReader(ExchangeError):
 
 
 class HistoryGone(ExchangeError):
-    """The sequence asked for is no longer (or not yet) there."""
+    """The requested event sequence number is no longer stored, or does not exist yet."""
 
     def __init__(self, wanted: int, oldest: int, newest: int) -> None:
         super().__init__(f"seq {wanted} is not available; there are {oldest} to {newest}")
@@ -57,7 +57,7 @@ class HistoryDiverged(HistoryGone):
 
 
 class Waiting(NamedTuple, Generic[T]):
-    """An item that a reader has yet to take, its sequence number and what it weighs."""
+    """An item in a subscriber's queue, with its sequence number and its weight."""
 
     item: T
     seq: int
@@ -65,7 +65,7 @@ class Waiting(NamedTuple, Generic[T]):
 
 
 class LiveQueue(Generic[T]):
-    """Items in order with a bound on what they weigh together. Event loop thread only."""
+    """A subscriber's queue of live events, bounded by total weight. Event loop thread only."""
 
     def __init__(self, bound: int) -> None:
         self._bound = bound
@@ -76,10 +76,10 @@ class LiveQueue(Generic[T]):
         self._closed = False
 
     def put(self, item: T, seq: int, weight: int = 1, *, wakes: bool = True) -> None:
-        """Add an item; beyond the bound the reader is cut, and resumes at the first that waited.
+        """Add an item. On overflow the queue is emptied, and `get` raises SlowReader.
 
-        An item that alone is heavier than the bound is taken where nothing waits. Without `wakes`,
-        a reader that is already waiting gets it with the next item, or after `wake`.
+        An empty queue accepts even an item that is heavier than the bound. Without `wakes`, a
+        waiting reader gets the item with the next one, or after `wake`.
         """
         if self._closed or self._resume_seq:
             return
@@ -94,20 +94,20 @@ class LiveQueue(Generic[T]):
             self._wake.set()
 
     def wake(self) -> None:
-        """Let the reader take what waits."""
+        """Wake the reader if any item is queued."""
         if self._waiting:
             self._wake.set()
 
     def close(self) -> None:
-        """No more items; the reader gets what is there, then the end."""
+        """Accept no more items. The reader still gets those that are queued."""
         self._closed = True
         self._wake.set()
 
     async def get(self) -> list[T]:
-        """The next items that wait, at least one, of TAKEN_WEIGHT at most; [] after `close`.
+        """Wait for items and take up to TAKEN_WEIGHT of them. Returns [] after `close`.
 
         Raises:
-            SlowReader: the bound was reached; what waited then is to be had from the history.
+            SlowReader: the queue overflowed. The dropped items are in the event index.
         """
         if not self._waiting:
             await self._wake.wait()
@@ -115,7 +115,9 @@ class LiveQueue(Generic[T]):
             raise SlowReader(self._resume_seq)
         taken: list[T] = []
         weight = 0
-        while self._waiting and (not taken or weight + self._waiting[0].weight <= TAKEN_WEIGHT):
+        while self._waiting:
+            if taken and weight + self._waiting[0].weight > TAKEN_WEIGHT:
+                break
             first = self._waiting.popleft()
             taken.append(first.item)
             weight += first.weight
@@ -126,7 +128,7 @@ class LiveQueue(Generic[T]):
 
 
 class Reader(Protocol):
-    """Someone who follows a feed."""
+    """A subscription to a feed, which the feed closes when the node stops."""
 
     def close(self) -> None:
         """Stop following."""
@@ -136,10 +138,12 @@ S = TypeVar("S", bound=Reader)
 
 
 class Readers(Generic[S]):
-    """Who follows what: the readers of a feed by the id that they follow. Loop thread only.
+    """A feed's subscriptions, by the instrument, member or account id that they follow.
+
+    Event loop thread only.
 
     Attributes:
-        count: readers now; kept, since every entry asks for it.
+        count: the number of subscriptions, stored because it is read for every log entry.
     """
 
     def __init__(self) -> None:
@@ -153,16 +157,15 @@ class Readers(Generic[S]):
         return bool(self._by_id)
 
     def of(self, followed_id: int) -> tuple[S, ...]:
-        """The readers of one id, in the order in which they came."""
+        """The subscriptions to one id, oldest first."""
         return tuple(self._by_id.get(followed_id, ()))
 
     def add(self, followed_id: int, reader: S) -> None:
-        """Begin to feed a reader."""
         self._by_id.setdefault(followed_id, []).append(reader)
         self.count += 1
 
     def discard(self, followed_id: int, reader: S) -> None:
-        """Stop feeding a reader; one that is not fed (any more) is fine."""
+        """Remove a subscription if it is present."""
         readers = self._by_id.get(followed_id, [])
         if reader in readers:
             readers.remove(reader)

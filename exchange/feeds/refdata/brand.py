@@ -32,7 +32,10 @@ _RULES = {
 
 
 class Brand(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What is not set is "". `issuer` is the firm behind the venue, and `logo` a digest."""
+    """The operator's branding: name, colours, logo and legal links.
+
+    An unset field is "". `issuer` is the firm behind the venue, and `logo` is a digest.
+    """
 
     name: str = ""
     issuer: str = ""
@@ -54,14 +57,15 @@ class Brand(msgspec.Struct, frozen=True, omit_defaults=True):
 
     def problems(self) -> dict[str, str]:
         """Why values cannot be used, by key."""
-        return {
-            key: f"{text[:80]!r} must be {expected}"
-            for key, (pattern, expected) in _RULES.items()
-            if (text := getattr(self, key)) and not (re.fullmatch(pattern, text) and _is_line(text))
-        }
+        problems = {}
+        for key, (pattern, expected) in _RULES.items():
+            text = getattr(self, key)
+            if text and not (re.fullmatch(pattern, text) and _is_line(text)):
+                problems[key] = f"{text[:80]!r} must be {expected}"
+        return problems
 
     def usable(self) -> Brand:
-        """Without the values that have a problem."""
+        """A copy without the invalid values."""
         return msgspec.structs.replace(self, **dict.fromkeys(self.problems(), ""))
 
 

@@ -1,7 +1,7 @@
 """Map symbols, members and accounts to ids and back.
 
-The mapping that lets the gateway write ids into commands and names into reports. A projection of
-the *_CHANGED events; it decides nothing (an unknown name becomes id 0 and the engine refuses).
+The node's API uses it to put ids into commands and names into reports. It is a projection of the
+*_CHANGED events and decides nothing: an unknown name becomes id 0, which the engine rejects.
 """
 
 from __future__ import annotations
@@ -68,7 +68,10 @@ DIRECTORY_KINDS = kinds_of(
 
 
 class Directory:
-    """Who and what exists, as of the newest batch. Event loop thread only."""
+    """The live reference data: instruments, members, accounts and records, by id and by name.
+
+    Event loop thread only.
+    """
 
     def __init__(self) -> None:
         self.records = Records()
@@ -89,7 +92,7 @@ class Directory:
         self._by_member_name: dict[str, Member] = {}
         self._by_account_name: dict[tuple[int, str], Account] = {}
         self._kill_switches: set[tuple[int, int]] = set()
-        self._named: list[Instrument | Account] = []
+        self._naming_order: list[Instrument | Account] = []
 
     @property
     def named_edition(self) -> str:
@@ -99,7 +102,7 @@ class Directory:
 
     @property
     def edition(self) -> str:
-        """Whose defaults apply. An unreadable record selects the newest, with every safeguard."""
+        """The edition whose defaults apply. An unreadable record selects the newest and safest."""
         if self.records.version(POLICIES, EDITION):
             return self.named_edition or NEWEST_EDITION
         return implied_edition(self.rules_version)
@@ -108,10 +111,12 @@ class Directory:
     def limit_shares(self) -> int:
         """Among how many shards a limit is divided (R8.15)."""
         edition = self.named_edition if self.rules_version >= RULES_11 else ""
-        return self.shards.count or 1 if edition and default_of(edition, "venue_wide_limits") else 1
+        if edition and default_of(edition, "venue_wide_limits"):
+            return self.shards.count or 1
+        return 1
 
     def load(self, engine: Engine) -> None:
-        """Take over everything the engine knows."""
+        """Replace the contents with the engine's reference data."""
         self.restore([Part.of(engine)])
 
     reload = load
@@ -123,11 +128,11 @@ class Directory:
                 table.clear()
         self.shards.forget_changes()
         for part in parts:
-            self._take(part)
+            self._load_part(part)
         self.shards.reload()
         self.versions.load(self.records)
 
-    def _take(self, part: Part) -> None:
+    def _load_part(self, part: Part) -> None:
         self.rules_version = part.rules_version
         for instrument, phase in part.instruments:
             self._put_instrument(instrument)
@@ -142,10 +147,13 @@ class Directory:
             self.records.put(namespace, key, Record(value, version))
 
     def parts(self) -> Iterator[Part]:
-        """Everything as it is at this call. The caller may await while iterating."""
+        """A copy of the present contents, in parts. The caller may await while iterating."""
         return split(
             self.rules_version,
-            instruments=[(one, self._phases[key]) for key, one in self._instruments.items()],
+            instruments=[
+                (instrument, self._phases[instrument_id])
+                for instrument_id, instrument in self._instruments.items()
+            ],
             perpetuals=list(self._perpetuals.values()),
             members=list(self._members.values()),
             accounts=list(self._accounts.values()),
@@ -154,13 +162,13 @@ class Directory:
         )
 
     def on_batch(self, batch: EventBatch, kinds: Kinds = DIRECTORY_KINDS) -> None:
-        """Fold one batch. A copy that needs less names a part of DIRECTORY_KINDS."""
+        """Apply one batch. A copy that needs less passes a subset of DIRECTORY_KINDS."""
         for seq, _, event in batch.of_kinds(kinds):
             match event:
                 case InstrumentChanged(instrument=instrument):
-                    known = self._instruments.get(instrument.instrument_id)
-                    if known and reads_differently(known, instrument):
-                        self.versions.add(seq, known)
+                    previous = self._instruments.get(instrument.instrument_id)
+                    if previous and reads_differently(previous, instrument):
+                        self.versions.add(seq, previous)
                     self._put_instrument(instrument)
                 case MemberChanged(member=member):
                     self._put_member(member)
@@ -191,11 +199,11 @@ class Directory:
                     self.shards.note(seq, RISK)
 
     def _put_instrument(self, instrument: Instrument) -> None:
-        known = self._instruments.get(instrument.instrument_id)
-        if known is None or known.symbol != instrument.symbol:
-            self._named.append(instrument)
-        if known is not None:
-            del self._by_symbol[known.symbol]
+        previous = self._instruments.get(instrument.instrument_id)
+        if previous is None or previous.symbol != instrument.symbol:
+            self._naming_order.append(instrument)
+        if previous is not None:
+            del self._by_symbol[previous.symbol]
         self._instruments[instrument.instrument_id] = instrument
         self._by_symbol[instrument.symbol] = instrument
         self.has_scaled |= instrument.is_scaled
@@ -207,7 +215,7 @@ class Directory:
 
     def _put_account(self, account: Account) -> None:
         if account.account_id not in self._accounts:
-            self._named.append(account)
+            self._naming_order.append(account)
             insort(self._account_ids, account.account_id)
             insort(self._accounts_of.setdefault(account.member_id, []), account.account_id)
         self._accounts[account.account_id] = account
@@ -216,18 +224,17 @@ class Directory:
     @property
     def named_count(self) -> int:
         """How many names there are in `named_from`."""
-        return len(self._named)
+        return len(self._naming_order)
 
     def named_from(self, position: int) -> list[Instrument | Account]:
-        """Instruments and accounts in the order in which they got their names, from a position on.
+        """Instruments and accounts in the order in which they were named, from a position on.
 
-        For tables of names that are kept elsewhere: what is new since `position` was
-        `named_count`. A renamed instrument appears again.
+        This keeps a name table elsewhere up to date: pass the `named_count` of the last update. A
+        renamed instrument appears again.
         """
-        return self._named[position:]
+        return self._naming_order[position:]
 
     def instrument(self, instrument_id: int) -> Instrument | None:
-        """The instrument with this id."""
         return self._instruments.get(instrument_id)
 
     def instrument_at(self, instrument_id: int, seq: int) -> Instrument | None:
@@ -239,25 +246,27 @@ class Directory:
 
         Instrument 0 stands for any: a former symbol is unknown without its record.
         """
-        for last_seq, why in self.lost_terms(instrument_id).items():
+        for last_seq, reason in self.lost_terms(instrument_id).items():
             if seq <= last_seq:
-                raise UnreadableRecord(why)
+                raise UnreadableRecord(reason)
 
     def lost_terms(self, instrument_id: int) -> dict[int, str]:
         """Why former terms cannot be read, by their last event. Instrument 0 stands for any."""
         lost = {}
-        for (namespace, key), why in self.records.unreadable.items():
-            number, _, end = key.partition(".")
-            is_its = not instrument_id or number == str(instrument_id)
-            if namespace == FORMER_TERMS and is_its and end.isdecimal():
-                lost[min(int(end), self.records.version(namespace, key))] = why
+        for (namespace, key), reason in self.records.unreadable.items():
+            id_text, _, seq_text = key.partition(".")
+            is_for_instrument = not instrument_id or id_text == str(instrument_id)
+            if namespace == FORMER_TERMS and is_for_instrument and seq_text.isdecimal():
+                lost[min(int(seq_text), self.records.version(namespace, key))] = reason
         return lost
 
     def named_at(self, symbol: str, seq: int) -> Instrument | None:
-        """As `instrument_at`, for the instrument that has a symbol or else had it last."""
-        now = self._by_symbol.get(symbol)
-        key = now.instrument_id if now else self.versions.former_holder(symbol)
-        return self.instrument_at(key, seq)
+        """The instrument that has a symbol, or had it last, with its terms at an event."""
+        current_holder = self._by_symbol.get(symbol)
+        instrument_id = (
+            current_holder.instrument_id if current_holder else self.versions.former_holder(symbol)
+        )
+        return self.instrument_at(instrument_id, seq)
 
     def instrument_by_symbol(self, symbol: str) -> Instrument | None:
         """The instrument with this symbol, retired ones too."""
@@ -285,11 +294,9 @@ class Directory:
         return {terms.insurance_account_id for terms in self._perpetuals.values()}
 
     def member(self, member_id: int) -> Member | None:
-        """The member with this id."""
         return self._members.get(member_id)
 
     def member_by_name(self, name: str) -> Member | None:
-        """The member with this name."""
         return self._by_member_name.get(name)
 
     def members(self) -> list[Member]:
@@ -297,7 +304,6 @@ class Directory:
         return [self._members[key] for key in sorted(self._members)]
 
     def account(self, account_id: int) -> Account | None:
-        """The account with this id."""
         return self._accounts.get(account_id)
 
     def main_account(self, account: Account) -> Account:
@@ -312,8 +318,8 @@ class Directory:
     def account_by_name(self, member_id: int, name: str) -> Account | None:
         """The member's account with this name; "" names its first one."""
         if not name:
-            own = self._accounts_of.get(member_id)
-            return self._accounts[own[0]] if own else None
+            account_ids = self._accounts_of.get(member_id)
+            return self._accounts[account_ids[0]] if account_ids else None
         return self._by_account_name.get((member_id, name))
 
     def account_ids(self, member_id: int) -> Sequence[int]:
@@ -336,7 +342,7 @@ class Directory:
         return (scope, target_id) in self._kill_switches
 
     def target_names(self, scope: int, target_id: int) -> tuple[str, str]:
-        """Member and account of a target of `KillScope.ACCOUNT`, or member and "" of a member."""
+        """The member and account names of a kill switch target. A member's account is empty."""
         account = self.account(target_id) if scope == KillScope.ACCOUNT else None
         member = self.member(account.member_id if account else target_id)
         return member.name if member else "", account.name if account else ""

@@ -22,7 +22,7 @@ PART_ROWS = 1000
 
 
 class Part(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Some rows of a directory.
+    """One chunk of the reference data that a node sends to a service.
 
     Attributes:
         instruments: each with its phase.
@@ -42,15 +42,22 @@ class Part(msgspec.Struct, frozen=True, omit_defaults=True):
     def of(cls, engine: Engine) -> Part:
         """All rows of an engine."""
         listed = [(view.instrument, view.phase) for view in engine.instruments()]
-        futures = (one.instrument_id for one, _ in listed if one.asset_class == AssetClass.FUTURE)
+        futures = (
+            instrument.instrument_id
+            for instrument, _ in listed
+            if instrument.asset_class == AssetClass.FUTURE
+        )
         return cls(
             engine.rules_version,
             listed,
             [contract.terms for contract in map(engine.perpetual, futures) if contract],
             engine.members(),
             engine.accounts(),
-            [(one.scope, one.target_id) for one in engine.kill_switches()],
-            [(one.namespace, one.key, one.value, one.version) for one in engine.records()],
+            [(switch.scope, switch.target_id) for switch in engine.kill_switches()],
+            [
+                (record.namespace, record.key, record.value, record.version)
+                for record in engine.records()
+            ],
         )
 
 
@@ -59,8 +66,8 @@ def split(rules_version: int, **tables: Iterable[Any]) -> Iterator[Part]:
     yield Part(rules_version)
     for name, table in tables.items():
         rows = iter(table)
-        while some := list(islice(rows, PART_ROWS)):
-            yield Part(rules_version, **{name: some})
+        while chunk := list(islice(rows, PART_ROWS)):
+            yield Part(rules_version, **{name: chunk})
 
 
 def encode(seq: int, parts: Iterable[Part]) -> Iterator[bytes]:
@@ -70,6 +77,8 @@ def encode(seq: int, parts: Iterable[Part]) -> Iterator[bytes]:
 
 
 def decode(payload: bytes) -> tuple[int, list[Part]]:
-    """What `encode` was given."""
+    """The sequence number and the parts of an encoded directory."""
     lines = islice(BytesIO(payload), 1, None)
-    return int(next(lines)), list(map(msgspec.json.Decoder(Part).decode, lines))
+    seq = int(next(lines))
+    decoder = msgspec.json.Decoder(Part)
+    return seq, [decoder.decode(line) for line in lines]

@@ -16,13 +16,19 @@ _until = itemgetter(0)
 
 
 class _Repair(msgspec.Struct):
-    """Terms end where their record is written, so a rewritten record states its first version."""
+    """The extra field of a former-terms record that an operator has rewritten.
+
+    Terms normally end at the event that wrote their record, so a rewritten record states the
+    version that it first had.
+    """
 
     until_seq: Annotated[int, msgspec.Meta(ge=0)] = 0
 
 
 class InstrumentVersions:
-    """Filled from the records at the start, and from events after that.
+    """The former terms (symbol and decimals) of instruments, used to display old events.
+
+    It is filled from the records at start, and from events after that.
 
     Attributes:
         changed_seq: events from this one on have the present terms.
@@ -35,8 +41,10 @@ class InstrumentVersions:
 
     def load(self, records: Records) -> None:
         """Replace the contents."""
-        self._versions, self._by_symbol, self.changed_seq = {}, {}, 0
-        for key, record in sorted(records.items(NAMESPACE), key=lambda one: one[1].version):
+        self._versions = {}
+        self._by_symbol = {}
+        self.changed_seq = 0
+        for key, record in sorted(records.items(NAMESPACE), key=lambda item: item[1].version):
             self.add_record(records, key, record.version)
 
     def add_record(self, records: Records, key: str, written_seq: int = 0) -> None:
@@ -48,7 +56,8 @@ class InstrumentVersions:
 
     def add(self, until_seq: int, former: Instrument) -> None:
         """Keep the version that was in force before an event."""
-        insort(self._versions.setdefault(former.instrument_id, []), (until_seq, former), key=_until)
+        versions = self._versions.setdefault(former.instrument_id, [])
+        insort(versions, (until_seq, former), key=_until)
         self._by_symbol[former.symbol] = former.instrument_id
         self.changed_seq = max(self.changed_seq, until_seq)
 

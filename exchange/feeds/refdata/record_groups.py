@@ -6,7 +6,10 @@ import msgspec
 
 
 class RecordGroups:
-    """Keys by the text in some fields. A record that cannot be read is in no group."""
+    """A secondary index that finds replicated records by the text in some of their fields.
+
+    A record that cannot be read is in no group.
+    """
 
     def __init__(self, fields: tuple[str, ...]) -> None:
         shape = msgspec.defstruct("Group", [(name, str, "") for name in fields])
@@ -15,7 +18,6 @@ class RecordGroups:
         self._groups: dict[str, dict[str, None]] = {}
 
     def add(self, key: str, value: bytes) -> None:
-        """Take in a record."""
         if (name := self._name(value)) is not None:
             self._groups.setdefault(name, {})[key] = None
 

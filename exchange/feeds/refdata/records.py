@@ -43,18 +43,19 @@ class UnreadableRecord(ClientFault):
 
 def decode_record(namespace: str, key: str, value: bytes, kind: type[T]) -> T:
     """A record's JSON value, in a version that the registry knows. Raises UnreadableRecord."""
-    what, newest = f"record {namespace} {key!r}", declared(namespace).version
+    label = f"record {namespace} {key!r}"
+    newest = declared(namespace).version
     try:
-        return decode_stored(what, value, kind, "it must be replaced", newest)
+        return decode_stored(label, value, kind, "it must be replaced", newest)
     except Unreadable as error:
         fix = {HISTORIES: _FORK_FIX, FORMER_TERMS: _TERMS_FIX}.get(namespace, _FIX)
         raise UnreadableRecord(f"{error}. {fix}") from error
 
 
 def read_record(namespace: str, key: str, value: bytes, kind: type[T]) -> T | None:
-    """As `decode_record`, but None where the registry skips an unreadable record.
+    """Decode a record from an event. Returns None if it is unreadable and may be skipped.
 
-    For values from events. The namespace's owner raises the alarm, through `Records.watch`.
+    The namespace's owner raises the alarm, through `Records.watch`.
     """
     try:
         return decode_record(namespace, key, value, kind)
@@ -65,14 +66,14 @@ def read_record(namespace: str, key: str, value: bytes, kind: type[T]) -> T | No
 
 
 class Record(NamedTuple):
-    """A record's value, and the version to name when replacing it."""
+    """A replicated record's value, and the version to name when replacing it."""
 
     value: bytes
     version: int
 
 
 class Records:
-    """Records by namespace and key. Event loop thread only.
+    """A live copy of the replicated key-value records, by namespace. Event loop thread only.
 
     Attributes:
         changes: grows with every change, so that what was derived from records can be cached.
@@ -111,31 +112,30 @@ class Records:
         self.unreadable.clear()
 
     def get(self, namespace: str, key: str) -> Record | None:
-        """One record."""
         packed = self._spaces[namespace].get(key)
         return _unpack(packed) if packed else None
 
     def version(self, namespace: str, key: str) -> int:
         """A record's version; 0 if it does not exist."""
-        found = self.get(namespace, key)
-        return found.version if found else 0
+        record = self.get(namespace, key)
+        return record.version if record else 0
 
     def decoded(self, namespace: str, key: str, kind: type[T]) -> T | None:
         """A record's JSON value; None if absent. Raises UnreadableRecord, unless it is skipped."""
-        found = self.decoded_or(namespace, key, kind, None)
-        why = self.unreadable.get((namespace, key)) if found is None else None
-        if why and declared(namespace).if_unreadable is not SKIPPED:
-            raise UnreadableRecord(why)
-        return found
+        value = self.decoded_or(namespace, key, kind, None)
+        reason = self.unreadable.get((namespace, key)) if value is None else None
+        if reason and declared(namespace).if_unreadable is not SKIPPED:
+            raise UnreadableRecord(reason)
+        return value
 
     def decoded_or(self, namespace: str, key: str, kind: type[T], unreadable: T | None) -> T | None:
-        """As `decoded`, with a safe value in place of a record that cannot be read."""
+        """A record's JSON value; None if absent, and `unreadable` if it cannot be read."""
         return self._read(namespace, key, partial(decode_record, namespace, kind=kind), unreadable)
 
     def values(self, namespace: str, kind: type[T]) -> list[T]:
-        """As `decoded`, for all records of a namespace in key order."""
-        found = (self.decoded(namespace, key, kind) for key in self._spaces[namespace])
-        return [one for one in found if one is not None]
+        """The JSON values of a namespace in key order. Raises UnreadableRecord like `decoded`."""
+        values = (self.decoded(namespace, key, kind) for key in self._spaces[namespace])
+        return [value for value in values if value is not None]
 
     def keys_with(self, namespace: str, **fields: str) -> list[str]:
         """The keys of the records with these texts. The first call builds an index."""
@@ -154,8 +154,9 @@ class Records:
     def watch_in_steps(
         self, namespace: str, kind: Any, decode: Decode[object] | None = None
     ) -> Iterator[None]:
-        """As `watch`, for a large namespace. The caller may await between steps."""
-        check = self._watched[namespace] = decode or partial(decode_record, namespace, kind=kind)
+        """Start to `watch` a large namespace in steps, between which the caller may await."""
+        check = decode or partial(decode_record, namespace, kind=kind)
+        self._watched[namespace] = check
         for count, key in enumerate(list(self._spaces[namespace]), 1):
             self._read(namespace, key, check, None)
             if count % _RECORDS_PER_STEP == 0:
@@ -163,9 +164,9 @@ class Records:
 
     def require(self, namespace: str, is_needed: Callable[[str], bool] = bool) -> None:
         """Raise UnreadableRecord if a record with a needed key was found to be unreadable."""
-        for (space, key), why in self.unreadable.items():
+        for (space, key), reason in self.unreadable.items():
             if space == namespace and is_needed(key):
-                raise UnreadableRecord(why)
+                raise UnreadableRecord(reason)
 
     def _read(self, namespace: str, key: str, decode: Decode[T], unreadable: T | None) -> T | None:
         packed = self._spaces[namespace].get(key)
@@ -181,7 +182,11 @@ class Records:
 
     def rows(self) -> Iterator[tuple[str, str, bytes, int]]:
         """Namespace, key, value and version of all records as they are at this call, unsorted."""
-        copies = [(name, [*dict.keys(x)], [*dict.values(x)]) for name, x in self._spaces.items()]
+        # The methods of `dict` skip the sorted order, which is slower to walk.
+        copies = [
+            (name, list(dict.keys(space)), list(dict.values(space)))
+            for name, space in self._spaces.items()
+        ]
         return (
             (name, key, *_unpack(packed))
             for name, keys, values in copies
@@ -203,23 +208,25 @@ def alarm_text(unreadable: Mapping[tuple[str, str], str]) -> str:
 
 def forks(records: Records) -> list[Fork]:
     """The readable forks that lead to the present history, oldest first."""
-    found = (records.decoded_or(HISTORIES, key, Fork, None) for key, _ in records.items(HISTORIES))
-    return [fork for fork in found if fork]
+    decoded = (
+        records.decoded_or(HISTORIES, key, Fork, None) for key, _ in records.items(HISTORIES)
+    )
+    return [fork for fork in decoded if fork]
 
 
 def unreadable_forks(records: Records) -> dict[int, str]:
     """Why the other forks cannot be read, by `first_seq`. A stray key names no fork."""
     return {
-        int(key): why
-        for (space, key), why in records.unreadable.items()
+        int(key): reason
+        for (space, key), reason in records.unreadable.items()
         if space == HISTORIES and key.isdecimal() and 0 < int(key) <= records.version(space, key)
     }
 
 
 def require_forks(records: Records) -> None:
     """Raise UnreadableRecord unless `forks` is complete."""
-    for why in unreadable_forks(records).values():
-        raise UnreadableRecord(why)
+    for reason in unreadable_forks(records).values():
+        raise UnreadableRecord(reason)
 
 
 def _unpack(packed: bytes) -> Record:

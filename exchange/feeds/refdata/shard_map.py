@@ -13,14 +13,19 @@ from exchange.model.store.namespaces import MAP, OUTBOX, PROBLEMS, SELF, SENT, S
 from exchange.model.store.shard_moves import Debit, Problem, Total, alarm_text, units_of
 from exchange.model.store.shards import SELF_KEY, Placement, ShardEntry
 
-MEMBER, ACCOUNT, RISK = "member", "account", "risk"
+MEMBER = "member"
+ACCOUNT = "account"
+RISK = "risk"
 CHANGES_MAX = 20_000
 UNKNOWN = "?"
 """The name of a shard that cannot read its own. It owns no symbol."""
 
 
 class Change(NamedTuple):
-    """A change of shared state: a record's namespace and key, or MEMBER, ACCOUNT, RISK by id."""
+    """A change to state that all shards share, which the other shards must copy.
+
+    `kind` and `key` are a record's namespace and key, or MEMBER, ACCOUNT or RISK and an id.
+    """
 
     seq: int
     kind: str
@@ -28,7 +33,9 @@ class Change(NamedTuple):
 
 
 class ShardMap:
-    """Event loop thread only.
+    """A node's view of the venue's shards: which exist and which one owns each symbol.
+
+    It also notes recent changes to the state that all shards share. Event loop thread only.
 
     Attributes:
         own: the name of this shard; "" if the venue has none.
@@ -66,7 +73,7 @@ class ShardMap:
     @property
     def home(self) -> str:
         """The name of the home shard."""
-        unreadable = ShardEntry(-1, ())  # it is home's unless another has the number 0
+        unreadable = ShardEntry(-1, ())  # It counts as home unless another has number 0.
         numbers = {
             name: entry.number
             for name, _ in self._records.items(MAP)
@@ -128,8 +135,11 @@ class ShardMap:
 def debited(records: Records, to_shard: str, account: str, asset: str) -> int:
     """The total of `MEMBER/ACCOUNT` with what is still in the outbox, in cash units."""
     total = records.decoded(SENT, f"{to_shard}/{account}/{asset}", Total) or Total()
-    units, prefix = units_of(total.amount), f"{account}/"
-    for key, record in takewhile(lambda x: x[0].startswith(prefix), records.items(OUTBOX, prefix)):
+    units = units_of(total.amount)
+    prefix = f"{account}/"
+    for key, record in records.items(OUTBOX, prefix):
+        if not key.startswith(prefix):
+            break
         debit = decode_record(OUTBOX, key, record.value, Debit)
         is_new = debit.is_counted and record.version > total.seq
         if is_new and (debit.to_shard, debit.asset) == (to_shard, asset):
