@@ -148,7 +148,7 @@ def _no_higher_epoch(self: Primary, name: str, hello: Hello) -> None:
 def _agree_on_what_is_committed(self: LogStream, peer: Progress, hello: Hello) -> None:
     peer.hello = hello
     peer.match = 0
-    self._agree(peer, min(hello.committed, self._state.tail.last_index))
+    self._sync_at(peer, min(hello.committed, self._state.tail.last_index))
 
 
 _propose = Membership._propose  # noqa: SLF001 - the bug lives inside
@@ -294,13 +294,13 @@ MUTANTS: dict[str, Mutant] = {
         Mutant(
             "beside-a-promoted-one",
             "a new register begins without the dr node that was promoted",
-            ((NodeState, "heard_first", _only_data_nodes_are_heard),),
+            ((NodeState, "required_peers", _only_data_nodes_are_heard),),
             first_seed=PROMOTION_SEEDS,
         ),
         Mutant(
             "leads-unasked",
             "a promoted node that starts again leads although the others may be without it",
-            ((Takeover, "_is_agreed", property(lambda _: True)),),
+            ((Takeover, "_has_peer_consent", property(lambda _: True)),),
             first_seed=PROMOTION_SEEDS,
         ),
         Mutant(
@@ -334,12 +334,12 @@ MUTANTS: dict[str, Mutant] = {
         Mutant(
             "grant-outlasts-promise",
             "a standby's machine goes on acknowledging after the promise of a takeover",
-            _no_recall_within(Takeover, "_try"),
+            _no_recall_within(Takeover, "_propose_takeover"),
         ),
         Mutant(
             "grant-outlasts-proposal",
             "a primary's machine goes on committing without a joiner that was proposed",
-            _no_recall_within(Membership, "_expand"),
+            _no_recall_within(Membership, "_propose_join"),
         ),
         Mutant(
             "grant-not-renewed",

@@ -1,4 +1,5 @@
-"""The replicated log as a machine: inputs are method calls, outputs are effects to perform.
+"""The log replication protocol, as a state machine without I/O.
 
-No clock, thread, socket or disk: `chaos/sim` runs this very code.
+Inputs are method calls on `replica.py`, and outputs are the effects in `effects.py`. The code uses
+no clock, thread, socket or disk, so `chaos/sim` runs it unchanged.
 """

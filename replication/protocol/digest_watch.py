@@ -19,65 +19,69 @@ HISTORY: Final = 256
 
 
 class DigestWatch:
-    """Compares running event digests."""
+    """Detects state divergence by comparing the followers' event digests with the primary's."""
 
     def __init__(self, state: NodeState, every: int = DIGEST_EVERY) -> None:
         self._state = state
         self._every = every
-        self._mine: dict[int, bytes] = {}
-        self._waiting: dict[str, DigestReport] = {}
-        self._equal: dict[str, int] = {}
+        self._own_digests: dict[int, bytes] = {}  # by log index, oldest first
+        self._pending_reports: dict[str, DigestReport] = {}  # by follower
+        self._last_equal: dict[str, int] = {}  # the newest index that matched, by follower
         self.compared = 0
 
     def on_applied(self, index: int, digest: bytes) -> DigestReport | None:
         """At a checkpoint index, record the digest and return the report to send."""
         if index % self._every:
             return None
-        self._mine[index] = digest
-        while len(self._mine) > HISTORY:
-            del self._mine[next(iter(self._mine))]
+        self._own_digests[index] = digest
+        while len(self._own_digests) > HISTORY:
+            oldest_index = next(iter(self._own_digests))
+            del self._own_digests[oldest_index]
         return DigestReport(index, digest)
 
     def newest(self) -> DigestReport | None:
         """The newest report, to send after syncing with a primary."""
-        return DigestReport(*next(reversed(self._mine.items()))) if self._mine else None
+        if not self._own_digests:
+            return None
+        index, digest = next(reversed(self._own_digests.items()))
+        return DigestReport(index, digest)
 
-    def rebuilt(self) -> None:
-        """The state was replaced by a snapshot or a replay: earlier digests are void."""
-        self._mine.clear()
+    def clear(self) -> None:
+        """Discard the recorded digests, because a snapshot or a replay replaced the state."""
+        self._own_digests.clear()
 
     def on_report(self, peer: str, report: DigestReport) -> None:
-        """Primary: compare a follower's report, now or when this node gets there."""
-        self._waiting[peer] = report
+        """As primary, compare a follower's report now, or once its entry is applied here."""
+        self._pending_reports[peer] = report
         self.compare()
 
     def compare(self) -> None:
-        """Primary: check the pending reports whose index has been applied here."""
-        for peer, report in list(self._waiting.items()):
-            mine = self._mine.get(report.index)
-            if mine is None and report.index > self._state.applied_index:
-                continue
-            del self._waiting[peer]
-            if mine is None:
-                continue
+        """As primary, check the pending reports whose index has been applied here."""
+        for peer, report in list(self._pending_reports.items()):
+            own_digest = self._own_digests.get(report.index)
+            if own_digest is None and report.index > self._state.applied_index:
+                continue  # The report waits until this node has applied that entry.
+            del self._pending_reports[peer]
+            if own_digest is None:
+                continue  # This node no longer keeps a digest that old.
             self.compared += 1
-            if mine == report.digest:
-                self._equal[peer] = max(report.index, self._equal.get(peer, 0))
+            last_equal = self._last_equal.get(peer, 0)
+            if own_digest == report.digest:
+                self._last_equal[peer] = max(report.index, last_equal)
                 continue
-            last_equal = self._equal.get(peer, 0)
             text = f"{peer} differs from this node at entry {report.index}"
             self._state.alarm(f"STATE_DIFFERS_{peer}", text)
-            self._state.send(peer, DigestVerdict(report.index, mine, last_equal))
+            self._state.send(peer, DigestVerdict(report.index, own_digest, last_equal))
 
     def on_verdict(self, verdict: DigestVerdict) -> None:
-        """Follower: the primary computed something else; stop."""
-        mine = self._mine.get(verdict.index)
-        if mine is None or mine == verdict.expected:
+        """As follower, halt if the primary's digest differs from the one recorded here."""
+        own_digest = self._own_digests.get(verdict.index)
+        if own_digest is None or own_digest == verdict.expected:
             return
         self._state.halt(
             "STATE_DIFFERS",
-            f"after entry {verdict.index} the events digest here is {mine.hex()}, that of the "
-            f"primary {verdict.expected.hex()}; the last that were equal were at "
+            f"after entry {verdict.index} the events digest here is {own_digest.hex()}, that of "
+            f"the primary {verdict.expected.hex()}; the last that were equal were at "
             f"{verdict.last_equal} (0 = none compared). The first differing entry lies between: "
             "`exctl digest --diff` finds it",
         )

@@ -1,16 +1,16 @@
-"""The effects that the replica asks its shell to perform.
+"""The effects that the replication state machine asks its I/O shell to perform.
 
-The duties of the shell, which no type can state:
+The shell must keep these rules, which the types cannot express:
 
 1. Perform the effects of one input in order, those of an earlier input first.
-2. Promise, Truncate, InstallSnapshot and NewGeneration are barriers: they are durable before
-   anything after them is done or sent. The others may overlap what follows.
-3. Append, Truncate, StoreChunk and InstallSnapshot go to the one writer of the log, in this order.
-   That writer reports in its order: `on_durable` when an Append is flushed, `on_truncated` after a
-   Truncate, `on_installed` when a snapshot is in place.
-4. CompareAndSet runs elsewhere; it must not hold up sends. Its outcome comes by `on_cas_result`,
-   the new value by `on_register`, in either order.
-5. After Halt perform nothing more: the process stops (fail-stop).
+2. `Promise`, `Truncate`, `InstallSnapshot` and `NewGeneration` are barriers: each is durable
+   before any later effect is performed. The other effects may overlap with later ones.
+3. `Append`, `Truncate`, `StoreChunk` and `InstallSnapshot` go to the log's single writer, in
+   the order of their emission. The writer reports in the same order: `on_durable` after a flush,
+   `on_truncated` after a truncation, and `on_installed` when a snapshot is in place.
+4. `CompareAndSet` runs in the background and must not delay sends. Its outcome arrives by
+   `on_cas_result` and the new value by `on_register`, in either order.
+5. Nothing is performed after `Halt`, because the process stops (fail-stop).
 """
 
 from __future__ import annotations
@@ -22,18 +22,20 @@ from replication.register import RegisterValue
 
 
 class Effect(msgspec.Struct, frozen=True):
-    """Root of all effects."""
+    """Base class of the I/O actions that the replication state machine asks its shell for."""
 
 
 class Send(Effect, frozen=True):
-    """Send to a peer, on its present link; drop it if that link is gone."""
+    """Replication effect: send a message on a peer's live link, or drop it if there is none."""
 
     peer: str
     envelope: Envelope
 
 
 class Append(Effect, frozen=True):
-    """Follower: write entries [(index, entry)], then report `on_durable`.
+    """Replication effect: write (index, entry) pairs to a follower's log.
+
+    The shell reports `on_durable` after the flush.
 
     `committed` is stored in the same transaction; it is never beyond the last of these entries.
     """
@@ -51,24 +53,30 @@ class Append(Effect, frozen=True):
 
 
 class Truncate(Effect, frozen=True):
-    """Move the entries from `first_removed` on into quarantine, then `on_truncated`. Barrier."""
+    """Replication effect: quarantine the log entries from `first_removed` on.
+
+    It is a barrier. The shell reports `on_truncated`.
+    """
 
     first_removed: int
     reason: str
 
 
 class Promise(Effect, frozen=True):
-    """Persist the promise to reject epochs below `epoch`. Barrier."""
+    """Replication effect: persist the promise to reject epochs below `epoch`. A barrier."""
 
     epoch: int
 
 
 class ClearDoubt(Effect, frozen=True):
-    """The log lacks nothing that this node acknowledged: remove the stored `TailDoubt`."""
+    """Replication effect: remove the stored `TailDoubt`, as no acknowledged entry is missing."""
 
 
 class CompareAndSet(Effect, frozen=True):
-    """Run a compare-and-set on the register and report `on_cas_result` with `token`."""
+    """Replication effect: run a compare-and-set on the consensus register.
+
+    The shell reports `on_cas_result` with `token`.
+    """
 
     token: int
     expected_version: int
@@ -76,13 +84,16 @@ class CompareAndSet(Effect, frozen=True):
 
 
 class Committed(Effect, frozen=True):
-    """Entries up to `index` are committed and durable here: apply and publish them."""
+    """Replication effect: apply and publish the entries up to `index`.
+
+    They are committed, and durable on this node.
+    """
 
     index: int
 
 
 class Role(Effect, frozen=True):
-    """The role changed.
+    """Replication effect: announce that this node's role, epoch or primary has changed.
 
     Attributes:
         role: "primary", "standby", "dr", "joining", "fenced" or "stopped".
@@ -96,21 +107,21 @@ class Role(Effect, frozen=True):
 
 
 class Hold(Effect, frozen=True):
-    """Primary: suspend (True) or resume (False) sequencing around a planned switch."""
+    """Replication effect: suspend (`on`) or resume sequencing around a planned switch."""
 
     on: bool
 
 
 class ReadEntries(Effect, frozen=True):
-    """Read entries from the journal for a peer and report `on_entries_read`.
+    """Replication effect: read journal entries for a peer, then report `on_entries_read`.
 
     Attributes:
-        peer: for whom.
-        link: generation of its link; hand it back.
+        peer: the node that needs the entries.
+        link: the generation of its link, by which a result for an older link is recognised.
         first: index of the first entry.
-        last: index of the last one wanted (inclusive); fewer may be given, none only where they
-            were dropped meanwhile.
-        bytes_max: stop before an entry that would exceed this, but give one.
+        last: index of the last entry, inclusive. The shell may return fewer entries, and returns
+            none if they were pruned meanwhile.
+        bytes_max: the size limit of the result, which a single entry may exceed.
     """
 
     peer: str
@@ -121,7 +132,7 @@ class ReadEntries(Effect, frozen=True):
 
 
 class ReadChunk(Effect, frozen=True):
-    """Read a chunk of the snapshot at `log_index` and report `on_chunk_read`."""
+    """Replication effect: read a snapshot chunk for a peer, then report `on_chunk_read`."""
 
     peer: str
     link: int
@@ -130,7 +141,7 @@ class ReadChunk(Effect, frozen=True):
 
 
 class StoreChunk(Effect, frozen=True):
-    """Follower: keep a received chunk of the snapshot at `log_index` (0 begins anew)."""
+    """Replication effect: store a received snapshot chunk. Chunk 0 starts a new snapshot."""
 
     log_index: int
     chunk: int
@@ -138,10 +149,11 @@ class StoreChunk(Effect, frozen=True):
 
 
 class InstallSnapshot(Effect, frozen=True):
-    """Follower: replace log and state by the snapshot that was stored. Barrier.
+    """Replication effect: replace a follower's log and state by the downloaded snapshot.
 
-    The log begins anew after (`log_index`, `chain_digest`); what it had above `common` is
-    quarantined. Report `on_installed`, or `on_install_failed` if it does not verify.
+    It is a barrier. The log restarts after (`log_index`, `chain_digest`), and its entries above
+    `common` are quarantined. The shell reports `on_installed`, or `on_install_failed` if the
+    snapshot does not verify.
     """
 
     log_index: int
@@ -152,23 +164,26 @@ class InstallSnapshot(Effect, frozen=True):
 
 
 class Membership(Effect, frozen=True):
-    """Primary: the register changed under this leadership; to be recorded in the log."""
+    """Replication effect: record in the log a register change made under this leadership."""
 
     value: RegisterValue
     what: str
 
 
 class NewGeneration(Effect, frozen=True):
-    """DR was promoted: store generation and register value; the register is this node's own now.
+    """Replication effect: store the generation and register value of a promoted DR node.
 
-    Barrier.
+    It is a barrier. From then on, the node uses a local register of its own.
     """
 
     value: RegisterValue
 
 
 class Answer(Effect, frozen=True):
-    """Outcome of an operator's request. `is_open`: it timed out but may still take effect."""
+    """Replication effect: answer an operator's cluster request, such as a transfer or a fence.
+
+    `is_open` means that the request timed out but may still take effect.
+    """
 
     request: int
     ok: bool
@@ -177,14 +192,14 @@ class Answer(Effect, frozen=True):
 
 
 class Alarm(Effect, frozen=True):
-    """Raise or update an operator alarm; an empty text clears it."""
+    """Replication effect: raise or update an operator alarm. An empty text clears it."""
 
     name: str
     text: str
 
 
 class CloseLink(Effect, frozen=True):
-    """Close a peer's link: it was refused or broke the protocol."""
+    """Replication effect: close the link of a peer that was refused or broke the protocol."""
 
     peer: str
     link: int
@@ -192,7 +207,7 @@ class CloseLink(Effect, frozen=True):
 
 
 class Halt(Effect, frozen=True):
-    """Stop the process (fail-stop)."""
+    """Replication effect: stop the node's process (fail-stop)."""
 
     code: str
     text: str

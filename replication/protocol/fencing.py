@@ -1,4 +1,4 @@
-"""Rule 4: refuse epochs below the promise, and stop on two primaries in one epoch."""
+"""Epoch fencing (rule 4): refuse epochs below the promise; stop on two primaries in one."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Standing(IntEnum):
 
 
 def standing(state: NodeState, peer: str, envelope: Envelope) -> Standing:
-    """Judge the epoch of a message that `peer` sent as primary."""
+    """Classify the epoch of a message that `peer` sent as primary."""
     if envelope.epoch < max(state.promised, state.epoch):
         return Standing.STALE
     if envelope.epoch > state.epoch:

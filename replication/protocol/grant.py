@@ -1,4 +1,4 @@
-"""Rule 15: lend the steady state to a native state machine, and take it back.
+"""Grants (rule 15): lend steady-state replication to the native path, and take it back.
 
 Under a grant that machine sends Appends and commits on a primary, or takes Appends and acknowledges
 them on a follower. The replica keeps heartbeats, timeouts and the uncounted followers, and adopts
@@ -24,12 +24,13 @@ from replication.protocol.timing import MS
 PAUSE_NS: Final = 100 * MS
 """Between two grants, so that the replica has a few ticks to deal with what ended the first."""
 
+# The messages that the replica handles without recalling the grant, by the kind of their sender.
 _FROM_GRANTED: Final = (m.Heartbeat, m.DigestReport, m.Health)
 _FROM_UNCOUNTED: Final = (m.Ack, m.DigestReport, m.ProbeReply, m.SnapshotPull, m.Health)
 
 
 class Grant(NamedTuple):
-    """Where the machine starts, and with whom it may speak.
+    """The log position and peers from which the native log machine takes over replication.
 
     Attributes:
         envelope: the bytes of every frame up to its body; empty on a node without a cluster.
@@ -47,7 +48,7 @@ class Grant(NamedTuple):
 
 
 class Advance(NamedTuple):
-    """What the machine has done since it was last asked.
+    """The native log machine's progress since the last `take`: entries, Acks and commits.
 
     Attributes:
         committed_told: on a follower, the highest commit index that the primary named.
@@ -65,32 +66,48 @@ class Advance(NamedTuple):
 
 
 class Machine(Protocol):
-    """The native state machine. No method blocks."""
+    """Interface of the C++ state machine that replicates the log under a grant.
+
+    No method blocks.
+    """
 
     def take(self) -> Advance:
-        """Its progress. The journal has all that this calls durable."""
+        """Return the progress since the last call. The journal has all that it calls durable."""
 
     def end(self, why: str, /) -> None:
-        """From now on it sends, takes and commits nothing."""
+        """End the grant. From now on the machine sends, accepts and commits nothing."""
 
     def renew(self, lease_until_ns: int, echo_ns: int, applied_index: int, /) -> None:
-        """A primary's lease, and the fields that a follower's Acks repeat."""
+        """Update a primary's lease, and the fields that a follower's Acks repeat."""
+
+
+class _Authority(NamedTuple):
+    """The fields of a replication envelope that say under which leadership it is sent."""
+
+    cluster: int
+    generation: int
+    epoch: int
+    primary: str
 
 
 class Grantor:
-    """Gives, follows and ends the grants of one replica.
+    """Lends a replica's steady-state replication to the native path, and recalls it.
 
     Attributes:
         fresh: on a follower, a time and the primary's commit index at or after it.
     """
 
     def __init__(self, state: NodeState, roles: Roles) -> None:
-        self._state, self._roles = state, roles
+        self._state = state
+        self._roles = roles
         self.fresh: tuple[int, int] | None = None
         self._machine: Machine | None = None
-        self._peers: dict[str, int] = {}
-        self._ended = ""
-        self._not_before_ns = self._taken_ns = 0
+        self._granted_sync_ids: dict[
+            str, int
+        ] = {}  # by the name of each peer that the machine serves
+        self._end_reason = ""  # why the last grant ended
+        self._not_before_ns = 0  # the earliest time for the next grant
+        self._adopted_ns = 0  # when the machine's progress was last adopted
 
     @property
     def is_granted(self) -> bool:
@@ -98,61 +115,72 @@ class Grantor:
         return self._machine is not None
 
     def why_not(self) -> str:
-        """What stands against a grant, apart from entries in flight; "" if nothing does."""
-        state, roles = self._state, self._roles
+        """Why no grant may be given or continued, apart from entries in flight; "" if one may."""
+        state = self._state
+        roles = self._roles
         if state.is_halted:
             return "the node has stopped"
         if state.change.pending is not None or not roles.requests.is_idle:
             return "the cluster is changing"
-        why = self._why_not_lead(roles.primary) if roles.primary else self._why_not_follow()
-        return why or (self._ended if state.now_ns < self._not_before_ns else "")
+        reason = self._why_not_lead(roles.primary) if roles.primary else self._why_not_follow()
+        if reason:
+            return reason
+        return self._end_reason if state.now_ns < self._not_before_ns else ""
 
     def give(self, start: Callable[[Grant], Machine]) -> bool:
-        """Start a machine, unless something stands against it or is in flight."""
-        state, tail, leads = self._state, self._state.tail, self._roles.primary is not None
+        """Start a native machine, unless `why_not` objects or entries are in flight."""
+        state = self._state
+        tail = state.tail
+        leads = self._roles.primary is not None
         is_settled = tail.is_settled and (not leads or state.committed == tail.last_index)
         if self._machine or not is_settled or self.why_not():
             return False
-        self._peers, self._taken_ns = self._sync_ids(), state.now_ns
-        self._machine = start(
-            Grant(
-                leads,
-                m.encode_head(*self._authority()),
-                [(name, state.links[name].generation) for name in self._peers],
-                list(self._peers.values()),
-                tail.last_index,
-                tail.last_digest,
-                state.committed if leads else self._roles.follower.committed_known,
-            )
+        self._granted_sync_ids = self._current_sync_ids()
+        self._adopted_ns = state.now_ns
+        grant = Grant(
+            leads=leads,
+            envelope=m.encode_head(*self._authority()),
+            links=[(name, state.links[name].generation) for name in self._granted_sync_ids],
+            sync_ids=list(self._granted_sync_ids.values()),
+            last_index=tail.last_index,
+            last_digest=tail.last_digest,
+            committed=state.committed if leads else self._roles.follower.committed_known,
         )
+        self._machine = start(grant)
         self.review()
         return True
 
     def is_routine(self, peer: str, envelope: m.Envelope) -> bool:
         """Whether the replica can handle a message while the grant goes on."""
-        kinds = _FROM_GRANTED if peer in self._peers else _FROM_UNCOUNTED
-        sent_under = envelope.cluster, envelope.generation, envelope.epoch, envelope.primary
-        return type(envelope.body) in kinds and sent_under == self._authority()
+        routine_types = _FROM_GRANTED if peer in self._granted_sync_ids else _FROM_UNCOUNTED
+        if type(envelope.body) not in routine_types:
+            return False
+        sent_under = (envelope.cluster, envelope.generation, envelope.epoch, envelope.primary)
+        return sent_under == self._authority()
 
     def adopt(self) -> None:
-        """Bring the replica up to date with the machine."""
+        """Bring the replica up to date with the native machine."""
         if self._machine is None:
             return
-        state, tail, advance = self._state, self._state.tail, self._machine.take()
-        if advance.ended:
-            self._machine, self._ended = None, advance.ended
+        state = self._state
+        tail = state.tail
+        progress = self._machine.take()
+        if progress.ended:
+            self._machine = None
+            self._end_reason = progress.ended
             self._not_before_ns = state.now_ns + PAUSE_NS
-        tail.extend(advance.entries, advance.digests)
-        if advance.durable_index > tail.durable_index:
-            tail.flushed(advance.durable_index, tail.digest(advance.durable_index) or b"")
+        tail.extend(progress.entries, progress.digests)
+        if progress.durable_index > tail.durable_index:
+            durable_digest = tail.digest(progress.durable_index) or b""
+            tail.flushed(progress.durable_index, durable_digest)
         if self._roles.primary is not None:
-            self._adopt_as_primary(self._roles.primary, advance)
+            self._adopt_as_primary(self._roles.primary, progress)
         else:
-            self._adopt_as_follower(advance)
-        self._taken_ns = state.now_ns
+            self._adopt_as_follower(progress)
+        self._adopted_ns = state.now_ns
 
     def recall(self, why: str) -> bool:
-        """End the grant and adopt the rest; False if there was none."""
+        """End the grant and adopt its last progress; False if there was no grant."""
         if self._machine is None:
             return False
         self._machine.end(why)
@@ -163,69 +191,88 @@ class Grantor:
         """After an input, renew the grant or recall it."""
         if self._machine is None:
             return
+        reason = self.why_not()
+        if reason:
+            self.recall(reason)
+            return
         roles = self._roles
-        if why := self.why_not():
-            self.recall(why)
-        else:
-            until_ns = roles.primary.lease_until_ns() if roles.primary else 0
-            self._machine.renew(until_ns, roles.follower.echo_ns, self._state.applied_index)
+        lease_until_ns = roles.primary.lease_until_ns() if roles.primary else 0
+        self._machine.renew(lease_until_ns, roles.follower.echo_ns, self._state.applied_index)
 
-    def _authority(self) -> tuple[int, int, int, str]:
+    def _authority(self) -> _Authority:
         state = self._state
-        return state.cluster_hash, state.me.generation, state.epoch, state.primary
+        return _Authority(state.cluster_hash, state.me.generation, state.epoch, state.primary)
 
-    def _sync_ids(self) -> dict[str, int]:
+    def _current_sync_ids(self) -> dict[str, int]:
         primary = self._roles.primary
         if primary is None:
             return {self._state.primary: self._roles.follower.sync_id}
-        return {name: primary.peers[name].sync_id for name in primary.counted()}
+        return {name: primary.peers[name].sync_id for name in primary.counted_members()}
 
     def _why_not_lead(self, primary: Primary) -> str:
-        state, counted = self._state, primary.counted()
-        if state.committed <= primary.began_at or primary.lease_until_ns() <= state.now_ns:
+        state = self._state
+        counted = primary.counted_members()
+        has_own_commit = state.committed > primary.inherited_index
+        if not has_own_commit or primary.lease_until_ns() <= state.now_ns:
             return "no lease"
-        if not primary.may_commit or any(primary.match_of(n) < state.committed for n in counted):
+        if not primary.may_commit or any(
+            primary.match_of(name) < state.committed for name in counted
+        ):
             return "waiting for a second copy"
-        if primary.bump_to > state.epoch:
+        if primary.required_epoch > state.epoch:
             return "the cluster is changing"
-        for name, peer in primary.peers.items():  # it must reach a commit index that stands still
-            is_outside = peer.kind == DATA and name not in counted and not primary.is_too_slow(name)
-            if is_outside and name not in state.register.fenced and not primary.is_answerless(peer):
+        # A joiner must reach the commit index, and can do so only while that stands still.
+        for name, peer in primary.peers.items():
+            if (
+                peer.kind == DATA
+                and name not in counted
+                and not primary.is_too_slow(name)
+                and name not in state.register.fenced
+                and not primary.is_unresponsive(peer)
+            ):
                 return "a node is joining"
         return ""
 
     def _why_not_follow(self) -> str:
-        state, follower = self._state, self._roles.follower
-        is_heard = state.now_ns - follower.heard_ns < state.timing.suspect
-        if not is_heard or state.primary not in state.links or state.promised > state.epoch:
-            return "no primary"
-        is_synced = follower.sync_id and state.links[state.primary].hello and not follower.why_lost
-        return "" if is_synced and not self._roles.intake.is_active else "catching up"
-
-    # The replica applies rule 1 to the same acknowledgements, which checks the machine's commits.
-    def _adopt_as_primary(self, primary: Primary, advance: Advance) -> None:
         state = self._state
-        if advance.entries:
-            size = sum(map(len, advance.entries))
-            for name in self._peers:
-                primary.peers[name].sent(state.tail.last_index, size, state.now_ns)
-        for name, ack in zip(self._peers, advance.heard, strict=True):
-            if ack is not None:
+        follower = self._roles.follower
+        hears_primary = state.now_ns - follower.heard_ns < state.timing.suspect
+        if not hears_primary or state.primary not in state.links or state.promised > state.epoch:
+            return "no primary"
+        is_synced = (
+            follower.sync_id and state.links[state.primary].hello and not follower.resync_reason
+        )
+        if not is_synced or self._roles.intake.is_active:
+            return "catching up"
+        return ""
+
+    def _adopt_as_primary(self, primary: Primary, progress: Advance) -> None:
+        """Apply rule 1 to the Acks that the machine saw, which also checks its commit index."""
+        state = self._state
+        if progress.entries:
+            sent_bytes = sum(map(len, progress.entries))
+            for name in self._granted_sync_ids:
+                primary.peers[name].sent(state.tail.last_index, sent_bytes, state.now_ns)
+        for name, ack_fields in zip(self._granted_sync_ids, progress.heard, strict=True):
+            if ack_fields is not None:
                 state.last_heard[name] = state.now_ns
-                primary.on_ack(name, m.Ack(*ack))
+                primary.on_ack(name, m.Ack(*ack_fields))
         primary.advance()
-        if state.committed != advance.committed:
+        if state.committed != progress.committed:
             state.halt(
                 "NATIVE_COMMIT_DIFFERS",
-                f"the native path committed up to entry {advance.committed}, and the "
+                f"the native path committed up to entry {progress.committed}, and the "
                 f'acknowledgements allow {state.committed}. Restart with order_path = "python"',
             )
 
-    def _adopt_as_follower(self, advance: Advance) -> None:
-        state, roles = self._state, self._roles
-        if any(advance.heard):
-            state.last_heard[state.primary] = roles.heard_primary_ns = state.now_ns
-            state.committed_told = max(state.committed_told, advance.committed_told)
-            roles.takeover.heard()
-            self.fresh = self._taken_ns, advance.committed_told
-        roles.follower.learn(advance.committed)
+    def _adopt_as_follower(self, progress: Advance) -> None:
+        state = self._state
+        roles = self._roles
+        if any(progress.heard):
+            state.last_heard[state.primary] = state.now_ns
+            roles.heard_primary_ns = state.now_ns
+            state.committed_reported = max(state.committed_reported, progress.committed_told)
+            roles.takeover.on_primary_heard()
+            # The messages arrived at some time after the previous adoption.
+            self.fresh = (self._adopted_ns, progress.committed_told)
+        roles.follower.advance_commit(progress.committed)

@@ -1,4 +1,7 @@
-"""Build and validate Hello messages. Refusing a peer does not stop this node."""
+"""The replication handshake: build a Hello, and accept or refuse a peer's.
+
+Refusing a peer does not stop this node.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ CODES = (
 
 
 class Refusal(NamedTuple):
-    """The reason for rejecting a peer."""
+    """The code and text with which a peer's replication Hello is refused."""
 
     code: str
     text: str
@@ -39,7 +42,8 @@ class Refusal(NamedTuple):
 
 def hello_of(state: NodeState, *, wants_reply: bool, leads: bool, why: str) -> Hello:
     """Build a Hello with this node's identity and log position."""
-    me, tail = state.me, state.tail
+    me = state.me
+    tail = state.tail
     return Hello(
         schema=SCHEMA_VERSION,
         software=me.software,
@@ -65,10 +69,16 @@ def given_up(state: NodeState, peer: str, envelope: Envelope, hello: Hello) -> R
     A promotion is abandoned if `given_up` covers its generation, or if the voters have initialized
     their register in it, which they never do alongside a promoted node.
     """
-    generation, mine = envelope.generation, state.me.generation
-    is_promoted = hello.kind == PROMOTED and not state.is_promoted
-    is_told = generation <= state.plan.given_up and (is_promoted or generation > mine)
-    if not is_told and not (is_promoted and generation == mine and state.register.version):
+    generation = envelope.generation
+    own_generation = state.me.generation
+    only_peer_is_promoted = hello.kind == PROMOTED and not state.is_promoted
+    is_given_up_by_operator = generation <= state.plan.given_up and (
+        only_peer_is_promoted or generation > own_generation
+    )
+    is_superseded_by_register = (
+        only_peer_is_promoted and generation == own_generation and state.register.version
+    )
+    if not (is_given_up_by_operator or is_superseded_by_register):
         return None
     return Refusal(
         GIVEN_UP,
@@ -78,7 +88,7 @@ def given_up(state: NodeState, peer: str, envelope: Envelope, hello: Hello) -> R
 
 
 def judge(state: NodeState, peer: str, envelope: Envelope, hello: Hello) -> Refusal | None:
-    """Why a peer that says `hello` is refused, or None."""
+    """Validate a peer's Hello; return the reason to refuse it, or None to accept it."""
     me = state.me
     if envelope.cluster != me.cluster_hash:
         return Refusal(
@@ -98,8 +108,9 @@ def judge(state: NodeState, peer: str, envelope: Envelope, hello: Hello) -> Refu
             f"{peer} runs {hello.software}, this node {me.software}: different major versions do "
             "not replicate; upgrade the older node",
         )
-    supported = min(newest_rules(one.software, one.engine_version) for one in (hello, me))
-    if max(hello.engine_version, me.engine_version) > supported:
+    peer_newest_rules = newest_rules(hello.software, hello.engine_version)
+    own_newest_rules = newest_rules(me.software, me.engine_version)
+    if max(hello.engine_version, me.engine_version) > min(peer_newest_rules, own_newest_rules):
         return Refusal(
             "ENGINE_VERSION",
             f"{peer} has the rules of engine version {hello.engine_version}, this node those of "
@@ -114,11 +125,12 @@ def judge(state: NodeState, peer: str, envelope: Envelope, hello: Hello) -> Refu
         )
     if peer == me.name:
         return Refusal("SAME_NAME", f"another node calls itself {peer!r} like this one")
-    kind = state.plan.kind(peer)
-    if kind != (DR if hello.kind == PROMOTED else hello.kind):
+    listed_kind = state.plan.kind(peer)
+    claimed_kind = DR if hello.kind == PROMOTED else hello.kind
+    if listed_kind != claimed_kind:
         return Refusal(
-            "UNKNOWN_NODE" if not kind else "KIND_MISMATCH",
-            f"{peer} calls itself a {hello.kind} node; [[cluster.nodes]] here says {kind!r}",
+            "KIND_MISMATCH" if listed_kind else "UNKNOWN_NODE",
+            f"{peer} calls itself a {hello.kind} node; [[cluster.nodes]] here says {listed_kind!r}",
         )
     if envelope.generation < me.generation:
         return Refusal(
@@ -128,9 +140,9 @@ def judge(state: NodeState, peer: str, envelope: Envelope, hello: Hello) -> Refu
             f"{me.generation}` into its node.toml and start it: it catches up as a new copy",
         )
     # A promoted node that is waiting to lead again needs answers from fenced peers too.
-    is_asking = state.is_promoted and state.primary != me.name
-    if peer in state.register.fenced and not is_asking:
-        why = state.register.fenced[peer]
-        what_to_do = f"`exctl cluster unfence {peer}` admits it"
-        return Refusal("FENCED", f"{peer} is fenced ({why}); {what_to_do}")
+    waits_to_lead_again = state.is_promoted and state.primary != me.name
+    if peer in state.register.fenced and not waits_to_lead_again:
+        reason = state.register.fenced[peer]
+        remedy = f"`exctl cluster unfence {peer}` admits it"
+        return Refusal("FENCED", f"{peer} is fenced ({reason}); {remedy}")
     return None

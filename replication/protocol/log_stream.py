@@ -1,8 +1,7 @@
-"""The primary's side of the stream: find the common prefix, then send what follows it.
+"""The primary's log stream: find each follower's common prefix, then send what follows.
 
-One Progress for each follower and the messages to it. Appends are pipelined within the window;
-entries that are no longer in memory are read by the shell; a follower whose place is before the
-beginning of the log, or very far behind, gets a snapshot.
+Appends are pipelined within each follower's send window. The shell reads entries that are no longer
+in memory. A follower gets a snapshot if it needs pruned entries or is very far behind.
 """
 
 from __future__ import annotations
@@ -45,11 +44,14 @@ FEW_ENTRIES: Final = 32
 SNAPSHOT_CHUNK_BYTES: Final = 1024 * 1024
 """Maximum chunk size (see `storage.snapshot_layout`)."""
 
-_AGREEING: Final = (Stage.SYNCING, Stage.SNAPSHOT)
+_AWAITING_FIRST_ACK: Final = (Stage.SYNCING, Stage.SNAPSHOT)
+
+_NO_COMMON_PREFIX: Final = -1
+"""The value of `SnapshotOffer.common` when the two logs are not known to be equal anywhere."""
 
 
 class SnapshotFacts(NamedTuple):
-    """The newest snapshot available to followers; `manifest` is opaque here."""
+    """Describes the newest snapshot that can be sent to followers. `manifest` is opaque here."""
 
     log_index: int
     chain_digest: bytes
@@ -58,7 +60,7 @@ class SnapshotFacts(NamedTuple):
 
 
 class LogStream:
-    """Sends the log to followers.
+    """Streams the primary's log to followers: prefix search, appends and snapshot transfer.
 
     Args:
         limit: newest entry that this follower may get now.
@@ -67,7 +69,7 @@ class LogStream:
     def __init__(self, state: NodeState, limit: Callable[[Progress], int]) -> None:
         self._state = state
         self._limit = limit
-        self._sync_ids = 0
+        self._last_sync_id = 0
         self.snapshot: SnapshotFacts | None = None
         self.snapshot_gap = SNAPSHOT_GAP_ENTRIES
 
@@ -78,36 +80,36 @@ class LogStream:
         peer.hello = hello
         peer.match = 0
         if tail.digest(hello.last_index) == hello.last_digest:
-            self._agree(peer, hello.last_index)
+            self._sync_at(peer, hello.last_index)
             return
         low = max(tail.base_index, hello.base_index)
         high = min(tail.last_index, hello.last_index)
-        if low > high:  # one log begins after the other ends
-            self._give_snapshot(peer, -1)
+        if low > high:  # One log begins after the other ends.
+            self._offer_snapshot(peer, _NO_COMMON_PREFIX)
             return
         peer.begin(Stage.PROBING, 0, state.now_ns)
         peer.search = PrefixSearch(low, high, hello.committed)
         state.send(peer.name, Probe(peer.search.asked))
 
     def on_probe_reply(self, peer: Progress, reply: ProbeReply) -> None:
-        """Narrow the search; at its end agree on the prefix or give a snapshot."""
+        """Narrow the prefix search. When it ends, send a Sync or offer a snapshot."""
         state = self._state
         search = peer.search
         if peer.stage is not Stage.PROBING or search is None or reply.index != search.asked:
             return
-        own = state.tail.digest(reply.index)
-        if not (own and reply.digest):
-            return  # a pruned entry is not a mismatch; `retry` restarts the search
+        own_digest = state.tail.digest(reply.index)
+        if not (own_digest and reply.digest):
+            return  # A pruned entry is not a mismatch. The search restarts after its timeout.
         peer.asked_ns = state.now_ns
-        search.answer(reply.index, equal=own == reply.digest)
+        search.answer(reply.index, equal=own_digest == reply.digest)
         if not search.done:
             state.send(peer.name, Probe(search.asked))
             return
         common = search.common
         if common is None:
-            self._give_snapshot(peer, -1)
+            self._offer_snapshot(peer, _NO_COMMON_PREFIX)
         else:
-            self._agree(peer, common)
+            self._sync_at(peer, common)
 
     def on_ack(self, peer: Progress, ack: Ack) -> bool:
         """Record a follower's progress; False if its digest differs and it needs a new sync."""
@@ -115,18 +117,20 @@ class LogStream:
         peer.applied_index = ack.applied_index
         if not ack.sync_id or ack.sync_id != peer.sync_id:
             return True
-        if ack.durable_index < state.tail.base_index:  # pruned; a later Ack's digest covers it
+        if ack.durable_index < state.tail.base_index:
+            # The entry is pruned here and cannot be compared. A later Ack's digest covers it.
             if peer.stage is Stage.SNAPSHOT:
-                peer.asked_ns = 0  # that snapshot is too old now, so `retry` begins again
+                peer.asked_ns = 0  # That snapshot is too old now, so the step times out at once.
             return True
         if state.tail.digest(ack.durable_index) != ack.durable_digest:
             return False
-        if peer.stage in _AGREEING:
+        if peer.stage in _AWAITING_FIRST_ACK:
             peer.stage = Stage.STREAMING
-            peer.behind_ns = state.now_ns
+            peer.progressed_ns = state.now_ns
             state.alarm(f"NO_SNAPSHOT_FOR_{peer.name}", "")
             state.alarm(f"LOG_DIFFERS_{peer.name}", "")
-        peer.acknowledged(min(ack.durable_index, peer.next_index - 1), state.now_ns)
+        sent_index = peer.next_index - 1
+        peer.acknowledged(min(ack.durable_index, sent_index), state.now_ns)
         return True
 
     def pump(self, peer: Progress) -> None:
@@ -139,19 +143,20 @@ class LogStream:
             if first > limit:
                 return
             if first <= tail.base_index:
-                self._give_snapshot(peer, first - 1)
+                self._offer_snapshot(peer, first - 1)
                 return
             if first < tail.first_in_memory:
                 peer.is_reading = True
                 last = min(limit, tail.first_in_memory - 1)
                 state.out.append(ReadEntries(peer.name, peer.link, first, last, APPEND_BYTES))
                 return
-            size = 1 if state.chance("small append") else APPEND_BYTES
-            batch = tail.entries(first, limit, size)
-            self._append(peer, [one.entry for one in batch], batch[-1].digest)
+            bytes_max = 1 if state.chance("small append") else APPEND_BYTES
+            records = tail.entries(first, limit, bytes_max)
+            entries = [record.entry for record in records]
+            self._send_append(peer, entries, records[-1].digest)
 
     def on_entries_read(self, peer: Progress, first: int, entries: list[bytes]) -> None:
-        """The shell has read entries of the journal for a follower."""
+        """Verify the entries that the shell has read from the journal, and send them."""
         if not peer.is_reading:
             return
         peer.is_reading = False
@@ -159,104 +164,118 @@ class LogStream:
             return
         digest = self._state.tail.digest(first - 1)
         if digest is None:
-            self._give_snapshot(peer, first - 1)
+            self._offer_snapshot(peer, first - 1)
             return
         for entry in entries:
             digest = next_chain_digest(digest, entry)
-        if digest != self._state.tail.digest(first + len(entries) - 1):
+        last = first + len(entries) - 1
+        if digest != self._state.tail.digest(last):
             self._state.halt(
                 "JOURNAL_DIFFERS_FROM_ITS_CHAIN",
-                f"entries {first}..{first + len(entries) - 1} as read do not give the chain "
-                "digest that was written with them; run `exctl journal verify`",
+                f"entries {first}..{last} as read do not give the chain digest that was written "
+                "with them; run `exctl journal verify`",
             )
             return
-        self._append(peer, entries, digest)
+        self._send_append(peer, entries, digest)
         self.pump(peer)
 
     def on_pull(self, peer: Progress, pull: SnapshotPull) -> None:
-        """A follower wants a chunk; the shell reads it."""
-        if peer.stage is Stage.SNAPSHOT and pull.sync_id == peer.sync_id:
-            peer.asked_ns = self._state.now_ns
-            if peer.asks_again(pull):
-                self._give_snapshot(peer, -1)  # that one is gone: begin with the newest
-                return
-            read = ReadChunk(peer.name, peer.link, pull.log_index, pull.chunk)
-            self._state.out.append(read)
+        """Have the shell read the snapshot chunk that a follower requests."""
+        if peer.stage is not Stage.SNAPSHOT or pull.sync_id != peer.sync_id:
+            return
+        peer.asked_ns = self._state.now_ns
+        is_snapshot_gone = peer.count_pull(pull)
+        if is_snapshot_gone:
+            self._offer_snapshot(peer, _NO_COMMON_PREFIX)
+            return
+        self._state.out.append(ReadChunk(peer.name, peer.link, pull.log_index, pull.chunk))
 
     def on_chunk_read(self, peer: Progress, read: ReadChunk, data: bytes | None) -> None:
-        """The shell has read a chunk, or finds that a newer snapshot took that one's place."""
+        """Send the chunk that the shell has read, or offer a newer snapshot if it is gone."""
         if peer.stage is not Stage.SNAPSHOT:
             return
-        alarm = f"NO_SNAPSHOT_FOR_{peer.name}"
+        state = self._state
+        alarm_name = f"NO_SNAPSHOT_FOR_{peer.name}"
         if data:
-            self._state.alarm(alarm, "")
-            message = SnapshotChunk(peer.sync_id, read.log_index, read.chunk, data)
-            self._state.send(peer.name, message)
+            state.alarm(alarm_name, "")
+            state.send(peer.name, SnapshotChunk(peer.sync_id, read.log_index, read.chunk, data))
         elif self.snapshot is not None and self.snapshot.log_index > read.log_index:
-            self._give_snapshot(peer, -1)
-        else:  # the follower asks again; the next snapshot that is taken is offered then
-            text = f"chunk {read.chunk} of the snapshot at {read.log_index} is gone"
-            self._state.alarm(alarm, f"{peer.name} needs a snapshot: {text}, and none is newer")
+            self._offer_snapshot(peer, _NO_COMMON_PREFIX)
+        else:  # The follower keeps asking, and is offered the next snapshot that is taken.
+            problem = f"chunk {read.chunk} of the snapshot at {read.log_index} is gone"
+            state.alarm(alarm_name, f"{peer.name} needs a snapshot: {problem}, and none is newer")
 
-    def retry(self, peer: Progress) -> bool:
+    def has_timed_out(self, peer: Progress) -> bool:
         """Whether a sync or snapshot step has timed out and must restart."""
         state = self._state
-        waited = state.now_ns - peer.asked_ns
-        patience = state.timing.retry * (20 if peer.stage is Stage.SNAPSHOT else 2)
-        return peer.stage is not Stage.STREAMING and waited > patience
+        waited_ns = state.now_ns - peer.asked_ns
+        retry_intervals = 20 if peer.stage is Stage.SNAPSHOT else 2
+        timeout_ns = retry_intervals * state.timing.retry
+        return peer.stage is not Stage.STREAMING and waited_ns > timeout_ns
 
-    def _agree(self, peer: Progress, common: int) -> None:
+    def _sync_at(self, peer: Progress, common: int) -> None:
+        """Start a sync after the common prefix, or offer a snapshot if that is needed or faster."""
         state = self._state
-        if self._is_shorter_by_snapshot(common):
-            self._give_snapshot(peer, common)
+        if self._is_snapshot_faster(common):
+            self._offer_snapshot(peer, common)
             return
         digest = state.tail.digest(common)
         if common < state.tail.base_index or digest is None:
-            self._give_snapshot(peer, common)
+            self._offer_snapshot(peer, common)
             return
-        self._sync_ids += 1
-        peer.begin(Stage.SYNCING, self._sync_ids, state.now_ns)
+        self._last_sync_id += 1
+        peer.begin(Stage.SYNCING, self._last_sync_id, state.now_ns)
         peer.next_index = common + 1
-        told = peer.hello
-        state.send(peer.name, Sync(peer.sync_id, common, digest, told.last_index, told.last_digest))
+        sync = Sync(peer.sync_id, common, digest, peer.hello.last_index, peer.hello.last_digest)
+        state.send(peer.name, sync)
 
-    # Whether the follower would catch up faster from the snapshot than by replaying entries.
-    def _is_shorter_by_snapshot(self, common: int) -> bool:
-        snapshot, tail = self.snapshot, self._state.tail
+    def _is_snapshot_faster(self, common: int) -> bool:
+        """Whether the follower would catch up faster from the snapshot than from entries."""
+        snapshot = self.snapshot
         if snapshot is None:
             return False
         if snapshot.log_index - common > self.snapshot_gap:
             return True
-        last = min(snapshot.log_index, tail.durable_index)
-        size = snapshot.chunk_count * SNAPSHOT_CHUNK_BYTES
+        tail = self._state.tail
         first = max(common, tail.base_index) + 1
+        last = min(snapshot.log_index, tail.durable_index)
         if last - first < FEW_ENTRIES:
             return False
-        return tail.bytes_about(first, last) > max(size, SNAPSHOT_GAP_BYTES)
+        snapshot_bytes = snapshot.chunk_count * SNAPSHOT_CHUNK_BYTES
+        return tail.estimate_bytes(first, last) > max(snapshot_bytes, SNAPSHOT_GAP_BYTES)
 
-    def _give_snapshot(self, peer: Progress, common: int) -> None:
+    def _offer_snapshot(self, peer: Progress, common: int) -> None:
         state = self._state
         snapshot = self.snapshot
-        self._sync_ids += 1
-        peer.begin(Stage.SNAPSHOT, self._sync_ids, state.now_ns)
+        self._last_sync_id += 1
+        peer.begin(Stage.SNAPSHOT, self._last_sync_id, state.now_ns)
         if snapshot is None or snapshot.log_index < state.tail.base_index:
-            name = f"NO_SNAPSHOT_FOR_{peer.name}"
-            state.alarm(name, f"{peer.name} needs a snapshot and this node has none to give")
+            alarm_name = f"NO_SNAPSHOT_FOR_{peer.name}"
+            state.alarm(alarm_name, f"{peer.name} needs a snapshot and this node has none to give")
             return
         peer.next_index = snapshot.log_index + 1
-        told = peer.hello
-        offer = SnapshotOffer(peer.sync_id, *snapshot, common, told.last_index, told.last_digest)
+        offer = SnapshotOffer(
+            sync_id=peer.sync_id,
+            log_index=snapshot.log_index,
+            chain_digest=snapshot.chain_digest,
+            chunk_count=snapshot.chunk_count,
+            manifest=snapshot.manifest,
+            common=common,
+            told_index=peer.hello.last_index,
+            told_digest=peer.hello.last_digest,
+        )
         state.send(peer.name, offer)
 
-    def _append(self, peer: Progress, entries: list[bytes], last_digest: bytes) -> None:
+    def _send_append(self, peer: Progress, entries: list[bytes], last_digest: bytes) -> None:
         state = self._state
-        first = peer.next_index
-        prev_digest = state.tail.digest(first - 1)
+        prev_index = peer.next_index - 1
+        prev_digest = state.tail.digest(prev_index)
         if prev_digest is None:
-            self._give_snapshot(peer, first - 1)
+            self._offer_snapshot(peer, prev_index)
             return
-        state.send(
-            peer.name,
-            Append(peer.sync_id, first - 1, prev_digest, entries, last_digest, state.committed),
+        append = Append(
+            peer.sync_id, prev_index, prev_digest, entries, last_digest, state.committed
         )
-        peer.sent(first + len(entries) - 1, sum(map(len, entries)), state.now_ns)
+        state.send(peer.name, append)
+        sent_bytes = sum(map(len, entries))
+        peer.sent(prev_index + len(entries), sent_bytes, state.now_ns)

@@ -1,11 +1,9 @@
 """The versioned binary schema of replication messages.
 
-No pickle, no code, no unknown field: a frame is msgpack arrays, each field at its place and of its
-type, or it is refused with ProtocolError. docs/internals/replication.md has the table. Every
-message travels in an Envelope that says for which cluster, generation and epoch it was sent and
-whom its sender takes for primary (rule 4).
-
-Directions: P = from the primary, F = from a follower, B = both.
+A frame consists of MessagePack arrays with fixed positions and types. Any other frame, including
+one with an unknown field, is refused with ProtocolError. docs/internals/replication.md lists the
+tags. Every message travels in an Envelope that names the cluster, the generation, the epoch and
+the primary that its sender recognises (rule 4).
 """
 
 from __future__ import annotations
@@ -21,15 +19,17 @@ DIGEST_BYTES: Final = 16
 
 
 class ProtocolError(Exception):
-    """A peer sent a malformed message; its link must be closed."""
+    """A peer sent a malformed replication message, so its link must be closed."""
 
 
 class Message(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
-    """Root of all messages."""
+    """Base class of the log replication messages that nodes exchange."""
 
 
 class Hello(Message, frozen=True, tag=1):
-    """B. Sent first on every link, and again after a takeover or a lost sync.
+    """Replication handshake message: a node's identity, versions and log position.
+
+    Both sides send it first on every link, and again after a takeover or a lost sync.
 
     Attributes:
         schema: the sender's SCHEMA_VERSION.
@@ -68,10 +68,10 @@ class Hello(Message, frozen=True, tag=1):
 
 
 class Refused(Message, frozen=True, tag=2):
-    """B. The sender rejects the receiver.
+    """Replication message with which any node rejects a peer's Hello or stale epoch.
 
     Attributes:
-        code: STALE_EPOCH, or one of `greeting.CODES`.
+        code: STALE_EPOCH, or one of the `CODES` in `handshake.py`.
         text: what is wrong and what to do.
         promised: the lowest epoch that the sender accepts.
     """
@@ -82,26 +82,28 @@ class Refused(Message, frozen=True, tag=2):
 
 
 class Probe(Message, frozen=True, tag=3):
-    """P. Which chain digest do you have at `index`?"""
+    """Replication message: the primary asks for a follower's chain digest at `index`."""
 
     index: int
 
 
 class ProbeReply(Message, frozen=True, tag=4):
-    """F. The digest at `index`; empty where the log does not have it."""
+    """Replication message: a follower's chain digest at the probed index; empty if it has none."""
 
     index: int
     digest: bytes
 
 
 class Sync(Message, frozen=True, tag=5):
-    """P. The log described in the follower's Hello matches up to `index`; appends follow.
+    """Replication message: the primary names the prefix that both logs have in common.
+
+    The log described in the follower's Hello matches up to `index`, and appends follow.
 
     The follower truncates above `index`, but only if its log still ends where the Hello said. Valid
     entries from an earlier sync may have arrived since.
 
     Attributes:
-        sync_id: names this agreement in all that follows, until the next one.
+        sync_id: identifies this sync in all later messages, until the next Sync.
         index: end of the common prefix.
         digest: chain digest there.
         told_index: `last_index` of the Hello that this answers.
@@ -116,13 +118,13 @@ class Sync(Message, frozen=True, tag=5):
 
 
 class Append(Message, frozen=True, tag=6):
-    """P. Entries that follow `prev_index`.
+    """Replication message: the primary sends the log entries that follow `prev_index`.
 
     Attributes:
-        sync_id: the agreement it belongs to.
+        sync_id: the sync that it belongs to.
         prev_index: entry before the first one.
         prev_digest: chain digest there.
-        entries: consecutive.
+        entries: consecutive log entries.
         last_digest: chain digest after the last one.
         committed: newest entry that the primary knows as committed.
     """
@@ -136,10 +138,10 @@ class Append(Message, frozen=True, tag=6):
 
 
 class Heartbeat(Message, frozen=True, tag=7):
-    """P. Asserts leadership and requests a lease renewal.
+    """Replication message: the primary asserts its leadership and asks to renew its lease.
 
     Attributes:
-        sync_id: the agreement, 0 before the first.
+        sync_id: the current sync, 0 before the first.
         sent_ns: on the primary's monotonic clock; comes back in the Ack.
         sent_index: newest entry that was sent to this follower.
         committed: newest entry that the primary knows as committed.
@@ -155,10 +157,10 @@ class Heartbeat(Message, frozen=True, tag=7):
 
 
 class Ack(Message, frozen=True, tag=8):
-    """F. Answer to Sync, Append and Heartbeat.
+    """Replication message: a follower acknowledges a Sync, an Append or a Heartbeat.
 
     Attributes:
-        sync_id: the agreement.
+        sync_id: the follower's current sync, 0 = none.
         durable_index: every entry up to it is flushed here.
         durable_digest: chain digest there.
         echo_ns: `sent_ns` of the newest heartbeat received, 0 = none.
@@ -173,14 +175,17 @@ class Ack(Message, frozen=True, tag=8):
 
 
 class DigestReport(Message, frozen=True, tag=9):
-    """F. Running digest over all events, after the entry `index` was applied."""
+    """Replication message: a follower's digest over all events up to entry `index`."""
 
     index: int
     digest: bytes
 
 
 class DigestVerdict(Message, frozen=True, tag=10):
-    """P. The follower's report differs: both were still equal at `last_equal` (0 = unknown)."""
+    """Replication message: the primary reports that a follower's event digest differs.
+
+    The two digests were still equal at `last_equal` (0 = unknown).
+    """
 
     index: int
     expected: bytes
@@ -188,13 +193,15 @@ class DigestVerdict(Message, frozen=True, tag=10):
 
 
 class SnapshotOffer(Message, frozen=True, tag=11):
-    """P. Offers a snapshot, because the missing entries are pruned or slower to replay.
+    """Replication message: the primary offers a follower a snapshot instead of entries.
+
+    The missing entries are pruned, or slower to replay.
 
     Attributes:
-        sync_id: the agreement it begins.
-        log_index: entry after which it was taken.
-        chain_digest: of the log there.
-        chunk_count: from 1.
+        sync_id: the sync that this offer begins.
+        log_index: entry after which the snapshot was taken.
+        chain_digest: the log's chain digest at that entry.
+        chunk_count: the number of chunks, at least 1.
         manifest: what storage and engine need to check it; opaque here.
         common: both logs are known to be equal up to here, -1 = nowhere.
         told_index: `last_index` of the Hello that this answers, as in Sync.
@@ -212,7 +219,7 @@ class SnapshotOffer(Message, frozen=True, tag=11):
 
 
 class SnapshotPull(Message, frozen=True, tag=12):
-    """F. Send chunk `chunk` (from 0) of the snapshot at `log_index`."""
+    """Replication message: a follower requests one chunk, counted from 0, of a snapshot."""
 
     sync_id: int
     log_index: int
@@ -220,7 +227,7 @@ class SnapshotPull(Message, frozen=True, tag=12):
 
 
 class SnapshotChunk(Message, frozen=True, tag=13):
-    """P. One chunk."""
+    """Replication message: the primary sends one chunk of a snapshot."""
 
     sync_id: int
     log_index: int
@@ -229,7 +236,9 @@ class SnapshotChunk(Message, frozen=True, tag=13):
 
 
 class TransferOffer(Message, frozen=True, tag=14):
-    """P. Asks the follower to take over now if its log ends exactly at `last_index`.
+    """Replication message: the primary offers the lead to a follower.
+
+    The follower takes over at once if its log ends exactly at `last_index`.
 
     With `keeps_me` the sender stays in the in-sync set. It is False if the sender's disk stalled.
     """
@@ -240,18 +249,20 @@ class TransferOffer(Message, frozen=True, tag=14):
 
 
 class TransferRefused(Message, frozen=True, tag=15):
-    """F. Declines a TransferOffer; the primary continues to lead."""
+    """Replication message: a follower declines a TransferOffer, and the primary stays."""
 
     text: str
 
 
 class Health(Message, frozen=True, tag=16):
-    """F. How well a node could serve; `health.Vitals` explains the first four fields.
+    """Replication message: a follower reports how well it could serve as primary.
+
+    The first four fields are the node's measurements, which `health.py` describes.
 
     Attributes:
         may_lead: its clock and its view of the register would let it accept an offer.
         rest_ns: what is left of the rest after the last hand-over that it knows of.
-        needs_restart: for a repair; it waits for MayRestart.
+        needs_restart: it must restart for a repair, and waits for MayRestart.
     """
 
     least_flush_ns: int
@@ -264,11 +275,16 @@ class Health(Message, frozen=True, tag=16):
 
 
 class MayRestart(Message, frozen=True, tag=17):
-    """P. Commits do not wait for the receiver, and will not while it asks for a restart."""
+    """Replication message: the primary permits a follower to restart for a repair.
+
+    Commits do not wait for that follower, and will not while it asks for the restart.
+    """
 
 
 class Fetch(Message, frozen=True, tag=20):
-    """B. While nobody leads: describe your log, and send what follows mine (`recovery.py`).
+    """Replication message: a recovering node asks for a peer's log position and entries.
+
+    It is sent while nobody leads (`log_recovery.py`), and asks for what follows the sender's log.
 
     Attributes:
         boot_id, register_version: of the sender; the answer counts only while they last.
@@ -287,7 +303,9 @@ class Fetch(Message, frozen=True, tag=20):
 
 
 class Fetched(Message, frozen=True, tag=21):
-    """B. Answers a Fetch. A digest is None where the sender's log does not have it.
+    """Replication message that answers a Fetch with the sender's log position and entries.
+
+    A digest is None where the sender's log does not have it.
 
     Attributes:
         entries: those after `asked.last_index`, or some of them.
@@ -353,12 +371,12 @@ FROM_PRIMARY = (
 
 
 class Envelope(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
-    """A message and the authority under which it was sent.
+    """A replication message with the cluster, generation, epoch and primary of its sender.
 
     Attributes:
         cluster: 64-bit hash of the cluster id.
-        generation: of the cluster.
-        epoch: of the primary that the sender is or follows.
+        generation: the sender's cluster generation.
+        epoch: the epoch in which the sender leads or follows.
         primary: name of that primary, "" = none known.
         body: the message.
     """
@@ -375,17 +393,17 @@ _decoder = msgspec.msgpack.Decoder(Envelope)
 
 
 def encode(envelope: Envelope) -> bytes:
-    """The frame of an envelope."""
     return _encoder.encode(envelope)
 
 
 def encode_head(cluster: int, generation: int, epoch: int, primary: str) -> bytes:
     """The bytes that precede the body in every frame under this authority."""
-    return _encoder.encode((cluster, generation, epoch, primary, None))[:-1]
+    frame_with_nil_body = _encoder.encode((cluster, generation, epoch, primary, None))
+    return frame_with_nil_body[:-1]  # MessagePack encodes nil in one byte.
 
 
 def decode(frame: bytes) -> Envelope:
-    """The envelope in a frame. Raises ProtocolError."""
+    """Decode a frame. Raises ProtocolError."""
     if len(frame) > FRAME_BYTES_MAX:
         raise ProtocolError(f"a frame of {len(frame)} bytes; at most {FRAME_BYTES_MAX}")
     try:

@@ -37,7 +37,7 @@ def never(_point: str) -> bool:
 
 
 class StoredFacts(NamedTuple):
-    """What the node's meta store and journal held at the start.
+    """The promised epoch and commit index that a node had on disk when it started.
 
     Attributes:
         promised: the lowest epoch it listens to, 0 = none promised.
@@ -49,7 +49,7 @@ class StoredFacts(NamedTuple):
 
 
 class Link(NamedTuple):
-    """The live link to a peer.
+    """The handshake state of the live replication link to one peer.
 
     Attributes:
         generation: assigned by the transport; rises with every reconnect.
@@ -70,7 +70,10 @@ class Link(NamedTuple):
 
 
 class NodeState:
-    """One node's protocol state. `now_ns` is the time of the input being handled."""
+    """One node's replication state, shared by its roles: log, register, links and epoch.
+
+    `now_ns` is the time of the input being handled, and `out` collects that input's effects.
+    """
 
     def __init__(
         self,
@@ -96,29 +99,32 @@ class NodeState:
         self.change = RegisterChange()
         self.promised = stored.promised
         self.committed = min(stored.committed, self.tail.last_index)
-        self.committed_told = 0  # newest entry that any node, or the register, called committed
+        self.committed_reported = 0  # highest commit index that a peer or the register reported
         self.doubt: TailDoubt | None = None  # the log may have lost entries at its end
         self.applied_index = 0
         self.links: dict[str, Link] = {}
-        self.boots_at_takeover: dict[str, int] = {}  # of the peers, when it was proposed
-        self.last_heard: dict[str, int] = {}
-        self.alarms: dict[str, str] = {}
-        self.out: list[Effect] = []
-        self.recall: Callable[[str], bool] = never  # `Grantor.recall`
+        self.boots_at_takeover: dict[str, int] = {}  # the peers' boot ids at the last takeover
+        self.last_heard: dict[str, int] = {}  # the time of each peer's last message
+        self.alarms: dict[str, str] = {}  # the text of each raised alarm, by name
+        self.out: list[Effect] = []  # the effects of the input being handled
+        # Ends a native grant, and returns whether there was one. `Replica` sets it.
+        self.recall: Callable[[str], bool] = never
         self.is_halted = False
-        self.is_clock_wrong = self.is_clock_unchecked = self.is_clock_outvoted = False
+        self.is_clock_wrong = False
+        self.is_clock_unchecked = False
+        self.is_clock_outvoted = False
         # The primary and epoch as this node knows them.
         self.primary = ""
         self.epoch = 0
 
     @property
     def may_lead(self) -> bool:
-        """A data node that is not fenced."""
+        """Whether this is a data node that is not fenced."""
         return self.me.kind == DATA and self.me.name not in self.register.fenced
 
     @property
     def is_promoted(self) -> bool:
-        """A DR node that an operator promoted: it leads by a register of its own."""
+        """Whether this is a promoted DR node, which leads through a register of its own."""
         me = self.me
         is_dr = self.plan.kind(me.name) == DR
         return is_dr and (me.kind == DATA or self.register.primary == me.name)
@@ -131,30 +137,35 @@ class NodeState:
     @property
     def lacks_committed(self) -> bool:
         """Whether the log ends before a known commit; on an in-sync node, a restored disk."""
-        return self.tail.last_index < self.committed_told
+        return self.tail.last_index < self.committed_reported
 
     @property
-    def may_begin(self) -> bool:
+    def may_initialize_register(self) -> bool:
         """Whether this node's log may initialize a new register.
 
         After a promotion, only the promoted node's directory is sure to hold every acknowledged
         entry. Other non-empty logs qualify only once an operator sets `given_up`.
         """
         me = self.me
-        is_told = me.generation <= max(self.plan.given_up, 1)
-        return is_told or me.began_generation or not self.tail.last_index
+        is_log_empty = not self.tail.last_index
+        return not self._awaits_promoted_node or me.began_generation or is_log_empty
 
-    def heard_first(self) -> list[str]:
+    @property
+    def _awaits_promoted_node(self) -> bool:
+        """Whether this generation began with a DR promotion that no operator has given up."""
+        return self.me.generation > max(self.plan.given_up, 1)
+
+    def required_peers(self) -> list[str]:
         """The peers whose Hello is required before a new register gets its first primary."""
         names = self.plan.data_nodes()
-        if self.me.generation > max(self.plan.given_up, 1):
+        if self._awaits_promoted_node:
             names += [node.name for node in self.plan.nodes if node.kind == DR]
         return [name for name in names if name != self.me.name]
 
-    def parts_from(self, hello: Hello) -> bool:
+    def diverges_from(self, hello: Hello) -> bool:
         """Whether the peer's log diverges from ours at the peer's last index."""
-        digest = self.tail.digest(hello.last_index)
-        return digest not in {None, hello.last_digest}
+        own_digest = self.tail.digest(hello.last_index)
+        return own_digest is not None and own_digest != hello.last_digest
 
     def understands(self, peer: str, kind: type[Message]) -> bool:
         """Whether a peer is linked, has greeted, and runs a release that knows a message."""
@@ -178,7 +189,7 @@ class NodeState:
             self.out.append(Promise(epoch))
 
     def clear_doubt(self) -> None:
-        """The log is known to hold every committed entry that it ever had."""
+        """Record that the log holds every committed entry that it ever had (rule 18)."""
         if self.doubt is not None:
             self.doubt = None
             self.out.append(ClearDoubt())
@@ -187,7 +198,8 @@ class NodeState:
         """Propose a change to the last known register value, including the commit index."""
         self.recall("the cluster is changing")
         fields.setdefault("committed", max(self.committed, self.register.committed))
-        self.out.append(self.change.propose(self.register, self.now_ns, what, **fields))
+        compare_and_set = self.change.propose(self.register, self.now_ns, what, **fields)
+        self.out.append(compare_and_set)
 
     def alarm(self, name: str, text: str) -> None:
         """Raise or update an alarm, or clear it with "". Only changes emit an effect."""
@@ -198,14 +210,14 @@ class NodeState:
             else:
                 del self.alarms[name]
 
-    def end_alarms_of_a_primary(self) -> None:
+    def clear_primary_alarms(self) -> None:
         """Clear the primary-only alarms after losing leadership."""
         for name in list(self.alarms):
             if name.startswith(PRIMARY_ALARMS):
                 self.alarm(name, "")
 
     def halt(self, code: str, text: str) -> None:
-        """Fail-stop; the first reason counts."""
+        """Stop the node (fail-stop). Only the first reason is reported."""
         if not self.is_halted:
             self.is_halted = True
             self.out.append(Halt(code, text))

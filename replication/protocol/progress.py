@@ -10,7 +10,7 @@ from replication.protocol.messages import Hello, SnapshotPull
 from replication.protocol.prefix import PrefixSearch
 
 WINDOW_BYTES: Final = 8 * 1024 * 1024
-"""Bytes sent to one follower and not acknowledged; at the bound sending waits."""
+"""The most unacknowledged bytes per follower. Sending waits while the window is full."""
 
 WINDOW_MESSAGES: Final = 512
 
@@ -19,22 +19,22 @@ PULLS_MAX: Final = 3
 
 
 class Stage(IntEnum):
-    """The phase of a follower's replication stream."""
+    """The phase of a follower's replication stream, as the primary tracks it."""
 
     WAITING = 1
     """The follower has promised a higher epoch, or has sent no Hello."""
     PROBING = 2
-    """The common prefix is searched."""
+    """The primary is searching for the common prefix."""
     SNAPSHOT = 3
     """The follower is downloading a snapshot."""
     SYNCING = 4
-    """The common prefix is known; it has not confirmed."""
+    """The primary has sent a Sync, which the follower has not acknowledged yet."""
     STREAMING = 5
-    """It gets entries."""
+    """The follower receives entries."""
 
 
 class Progress:
-    """One follower on one link."""
+    """The primary's record of one follower on one link: stage, flushed index, send window."""
 
     def __init__(self, name: str, kind: str, link: int, hello: Hello, now_ns: int) -> None:
         self.name = name
@@ -45,51 +45,59 @@ class Progress:
         self.sync_id = 0
         self.search: PrefixSearch | None = None
         self.next_index = 0  # next entry to send
-        self.match = 0  # flushed there, its digest equal to ours
+        self.match = 0  # newest entry that it has flushed with the same digest as ours
         self.heard_ns = now_ns  # last acknowledgement in this epoch
-        self.asked_ns = now_ns  # last step that wants an answer
-        self.sent_ns = self.beat_ns = 0  # last append, last heartbeat
+        self.asked_ns = now_ns  # last step of a sync or snapshot that awaits an answer
+        self.sent_ns = 0  # last append
+        self.beat_ns = 0  # last heartbeat
         self.echo_ns = 0  # sent_ns of the newest heartbeat it answered
-        self.behind_ns = now_ns  # when it last made progress or was caught up
+        self.progressed_ns = now_ns  # when it last made progress or was caught up
         self.applied_index = 0
         self.is_reading = False  # the shell reads the journal for it
-        self.takes_all = kind == "data"  # also gets uncommitted entries; DR only as a spare
-        self._pull: SnapshotPull | None = None
-        self._pulls = 0
-        self._sent: deque[tuple[int, int]] = deque()  # (last index, bytes) of each append
-        self._sent_bytes = 0
+        self.gets_uncommitted = kind == "data"  # a DR node gets them only as a spare (rule 7)
+        self._last_pull: SnapshotPull | None = None
+        self._pull_count = 0
+        self._in_flight: deque[tuple[int, int]] = deque()  # (last index, bytes) of each append
+        self._in_flight_bytes = 0
 
     @property
     def has_room(self) -> bool:
-        """Another append may be sent."""
-        return self._sent_bytes < WINDOW_BYTES and len(self._sent) < WINDOW_MESSAGES
+        """Whether the send window has room for another append."""
+        return self._in_flight_bytes < WINDOW_BYTES and len(self._in_flight) < WINDOW_MESSAGES
 
     def begin(self, stage: Stage, sync_id: int, now_ns: int) -> None:
         """Enter a stage with a new sync id and an empty send window."""
         self.stage = stage
         self.sync_id = sync_id
         self.asked_ns = now_ns
-        self._sent.clear()
-        self._sent_bytes = 0
+        self._in_flight.clear()
+        self._in_flight_bytes = 0
         self.is_reading = False
 
-    def asks_again(self, pull: SnapshotPull) -> bool:
+    def count_pull(self, pull: SnapshotPull) -> bool:
         """Count a chunk request; True once it was made more than PULLS_MAX times in a row."""
-        self._pulls = self._pulls + 1 if pull == self._pull else 1
-        self._pull = pull
-        return self._pulls > PULLS_MAX
+        if pull == self._last_pull:
+            self._pull_count += 1
+        else:
+            self._pull_count = 1
+        self._last_pull = pull
+        return self._pull_count > PULLS_MAX
 
     def sent(self, last_index: int, size: int, now_ns: int) -> None:
-        """An append went out."""
+        """Record an append of `size` bytes that ends at `last_index`."""
         self.sent_ns = now_ns
-        self._sent.append((last_index, size))
-        self._sent_bytes += size
+        self._in_flight.append((last_index, size))
+        self._in_flight_bytes += size
         self.next_index = last_index + 1
 
     def acknowledged(self, index: int, now_ns: int) -> None:
-        """Entries up to `index` are flushed there."""
+        """Record that the follower has flushed up to `index`, and free the send window."""
         if index > self.match:
             self.match = index
-            self.behind_ns = now_ns
-        while self._sent and self._sent[0][0] <= index:
-            self._sent_bytes -= self._sent.popleft()[1]
+            self.progressed_ns = now_ns
+        while self._in_flight:
+            last_index, size = self._in_flight[0]
+            if last_index > index:
+                break
+            self._in_flight.popleft()
+            self._in_flight_bytes -= size

@@ -1,4 +1,6 @@
-"""Which changes of the node list a running node accepts (replication.md has the argument).
+"""Validate a change of the cluster's node list on a running node.
+
+docs/internals/replication.md explains why the accepted changes are safe.
 
 The three voter names never change, so every register majority keeps intersecting every other.
 Nodes without a vote come and go. A voter is replaced by raising its instance. An arbiter may become
@@ -21,13 +23,17 @@ def why_not_changed(
     """Why node `me` must stay with the old list for now; "" if it may take the new one."""
     if _voters(old) != _voters(new):
         return "the voters' names and order are fixed; use `exctl cluster replace`"
-    converted = [one.name for one in old.nodes if (one.kind, new.kind(one.name)) == (ARBITER, DATA)]
-    if me in converted:
+    converted_arbiters = [
+        node.name for node in old.nodes if node.kind == ARBITER and new.kind(node.name) == DATA
+    ]
+    if me in converted_arbiters:
         return f"this node, {me}, is to become a data node: restart it"
     successors = {node.name: node for node in new.nodes}
-    for entry in old.nodes:
-        node = replace(entry, kind=DATA) if entry.name in converted else entry
-        name, successor = node.name, successors.get(node.name)
+    for old_node in old.nodes:
+        name = old_node.name
+        # The conversion of an arbiter is allowed, so it is left out of the comparison.
+        node = replace(old_node, kind=DATA) if name in converted_arbiters else old_node
+        successor = successors.get(name)
         if successor == node:
             continue
         if name == me:

@@ -16,7 +16,10 @@ from replication.register import RegisterValue
 
 
 class Pending(NamedTuple):
-    """A change under way: what is wanted, why, and when it was last asked for."""
+    """A proposed change of the consensus register whose outcome is not known yet.
+
+    `what` describes it, and `asked_ns` is the time of the last attempt.
+    """
 
     token: int
     new: RegisterValue
@@ -26,42 +29,42 @@ class Pending(NamedTuple):
 
 
 class RegisterChange:
-    """Proposes changes one after another."""
+    """Issues a node's compare-and-sets on the consensus register, one at a time, with retries."""
 
     def __init__(self) -> None:
-        self._tokens = 0
+        self._last_token = 0
         self.pending: Pending | None = None
 
     def propose(
         self, old: RegisterValue, now_ns: int, what: str, **fields: object
     ) -> CompareAndSet:
-        """Ask for `old` with `fields` changed, as the next version. Nothing may be pending."""
+        """Propose `old` with `fields` changed as the next version. Nothing may be pending."""
         if self.pending is not None:
             raise ValueError(f"{what}: {self.pending.what} is still under way")
         new = msgspec.structs.replace(old, version=old.version + 1, **fields)
-        self._tokens += 1
-        self.pending = Pending(self._tokens, new, what, now_ns, is_unknown=False)
-        return CompareAndSet(self._tokens, old.version, new)
+        self._last_token += 1
+        self.pending = Pending(self._last_token, new, what, now_ns, is_unknown=False)
+        return CompareAndSet(self._last_token, old.version, new)
 
-    def outcome(self, token: int, *, is_unknown: bool) -> None:
+    def record_outcome(self, token: int, *, is_unknown: bool) -> None:
         """Record an inconclusive result: LOST waits for the new value, UNKNOWN is retried."""
         if self.pending is not None and self.pending.token == token and is_unknown:
             self.pending = self.pending._replace(is_unknown=True)
 
-    def again(self, now_ns: int, retry_ns: int) -> CompareAndSet | None:
-        """The same change once more, if its outcome is unknown or its answer is long overdue."""
+    def retry_if_due(self, now_ns: int, retry_ns: int) -> CompareAndSet | None:
+        """Repeat the pending change if its outcome is unknown or its answer is long overdue."""
         pending = self.pending
         if pending is None:
             return None
-        waited = now_ns - pending.asked_ns
-        if waited < retry_ns or (not pending.is_unknown and waited < 4 * retry_ns):
+        delay_ns = retry_ns if pending.is_unknown else 4 * retry_ns
+        if now_ns - pending.asked_ns < delay_ns:
             return None
-        self._tokens += 1
-        self.pending = pending._replace(token=self._tokens, asked_ns=now_ns, is_unknown=False)
-        return CompareAndSet(self._tokens, pending.new.version - 1, pending.new)
+        self._last_token += 1
+        self.pending = pending._replace(token=self._last_token, asked_ns=now_ns, is_unknown=False)
+        expected_version = pending.new.version - 1
+        return CompareAndSet(self._last_token, expected_version, pending.new)
 
-    def is_mine(self, token: int) -> bool:
-        """Whether `token` is that of the change under way."""
+    def is_pending_token(self, token: int) -> bool:
         return self.pending is not None and self.pending.token == token
 
     def settle(self, value: RegisterValue) -> tuple[Pending, bool] | None:
@@ -70,4 +73,5 @@ class RegisterChange:
         if pending is None or value.version < pending.new.version:
             return None
         self.pending = None
-        return pending, value == pending.new
+        has_won = value == pending.new
+        return pending, has_won

@@ -1,8 +1,8 @@
-"""The DR node: how far its copy is behind, and its promotion by an operator.
+"""Disaster recovery: the DR node's lag, its loss bound, and its promotion by an operator.
 
-Lag in entries, bytes and time, measured at the primary; the bound of what a promotion would lose,
-measured at the DR node. A promotion is never automatic (rule 9): it begins a new generation, and
-nodes of older generations refuse to serve.
+The primary measures lag in entries, bytes and time. The DR node bounds what a promotion would lose.
+A promotion is never automatic (rule 9). It begins a new generation, and nodes of older generations
+refuse to serve.
 """
 
 from __future__ import annotations
@@ -19,15 +19,16 @@ from replication.protocol.follower import Follower
 from replication.protocol.node_state import NodeState
 from replication.protocol.primary import Primary
 from replication.protocol.progress import Progress
+from replication.protocol.timing import MS, NS_PER_S
 
 PROMOTION_EPOCHS: Final = 1_000
-"""A promotion jumps the epoch by this: above what takeovers at the old site reach meanwhile."""
+"""A promotion raises the epoch by this, to stay above later takeovers at the old site."""
 
 LOSS_EPOCHS: Final = 100 * PROMOTION_EPOCHS
 """An accepted loss jumps the epoch by this, so that whichever node leads next halts the market."""
 
 PROMOTE_SILENCE: Final = 3_000_000_000
-"""A DR node that heard the primary within this is not promoted, ns."""
+"""A DR node refuses promotion if it heard the primary within this many nanoseconds."""
 
 LATE_LASTS: Final = 1_000_000_000
 """How long DR lag must last to raise an alarm, in ns, so that load spikes cause no flapping."""
@@ -38,7 +39,10 @@ COARSE: Final = 60_000_000_000
 
 
 class Lag(NamedTuple):
-    """How far a copy is behind what is committed. `size` in bytes, -1 = more than is known."""
+    """How far a follower is behind the commit index, in entries, bytes and nanoseconds.
+
+    `size` is -1 if the follower is further behind than the entries in memory reach.
+    """
 
     entries: int
     size: int
@@ -46,7 +50,7 @@ class Lag(NamedTuple):
 
 
 class LossBound(NamedTuple):
-    """An upper bound on what promoting this node now would lose, as far as it knows.
+    """An upper bound on what promoting this DR node now would lose, as far as it knows.
 
     Attributes:
         entries: entries missing here that a node reported as committed since this one started, or
@@ -62,26 +66,38 @@ class LossBound(NamedTuple):
     heard: bool
 
 
+class _CommitSample(NamedTuple):
+    """The primary's commit index and the tick at which it was first seen, for measuring lag."""
+
+    time_ns: int
+    committed: int
+
+
 class LagMeter:
-    """Records commit times on the primary to measure follower lag."""
+    """Measures the followers' replication lag on the primary, and raises the DR lag alarm."""
 
     def __init__(self, state: NodeState) -> None:
         self._state = state
-        self._samples: deque[tuple[int, int]] = deque(maxlen=SAMPLES_MAX)  # (time, committed)
-        self._coarse: deque[tuple[int, int]] = deque(maxlen=SAMPLES_MAX)
-        self._late_since: dict[str, int] = {}  # by DR node
+        self._samples: deque[_CommitSample] = deque(maxlen=SAMPLES_MAX)
+        self._coarse_samples: deque[_CommitSample] = deque(maxlen=SAMPLES_MAX)
+        self._late_since_ns: dict[str, int] = {}  # by DR node
 
     def on_tick(self, primary: Primary) -> None:
-        """Note the commit index; raise or end the alarm of each DR node."""
-        committed = self._state.committed
-        if not self._samples or self._samples[-1][1] != committed:
-            self._samples.append((self._state.now_ns, committed))
-            if not self._coarse or self._state.now_ns - self._coarse[-1][0] >= COARSE:
-                self._coarse.append(self._samples[-1])
-        for plan in self._state.plan.nodes:
-            if plan.kind == DR and plan.name != self._state.me.name:
-                text = self._trouble(plan.name, primary.peers.get(plan.name))
-                self._state.alarm(f"DR_LAG_{plan.name}", text and f"DR node {plan.name} {text}")
+        """Sample the commit index, and raise or clear the lag alarm of each DR node."""
+        state = self._state
+        if not self._samples or self._samples[-1].committed != state.committed:
+            sample = _CommitSample(state.now_ns, state.committed)
+            self._samples.append(sample)
+            if (
+                not self._coarse_samples
+                or state.now_ns - self._coarse_samples[-1].time_ns >= COARSE
+            ):
+                self._coarse_samples.append(sample)
+        for node in state.plan.nodes:
+            if node.kind == DR and node.name != state.me.name:
+                problem = self._lag_problem(node.name, primary.peers.get(node.name))
+                text = f"DR node {node.name} {problem}" if problem else ""
+                state.alarm(f"DR_LAG_{node.name}", text)
 
     def lag(self, peer: Progress) -> Lag:
         """How far a follower is behind the commit index."""
@@ -89,54 +105,57 @@ class LagMeter:
         entries = max(state.committed - peer.match, 0)
         if not entries:
             return Lag(0, 0, 0)
-        there = state.tail.total_at(peer.match)
-        here = state.tail.total_at(state.committed)
-        size = -1 if there is None or here is None else here - there
-        since = state.now_ns
+        flushed_bytes = state.tail.total_at(peer.match)
+        committed_bytes = state.tail.total_at(state.committed)
+        size = -1
+        if flushed_bytes is not None and committed_bytes is not None:
+            size = committed_bytes - flushed_bytes
+        behind_since_ns = state.now_ns
         # Search newest first, since followers are usually close to the end.
-        for ns, index in chain(reversed(self._samples), reversed(self._coarse)):
-            if index <= peer.match:
+        for sample in chain(reversed(self._samples), reversed(self._coarse_samples)):
+            if sample.committed <= peer.match:
                 break
-            since = min(since, ns)
-        return Lag(entries, size, state.now_ns - since)
+            behind_since_ns = min(behind_since_ns, sample.time_ns)
+        return Lag(entries, size, state.now_ns - behind_since_ns)
 
-    def _trouble(self, name: str, peer: Progress | None) -> str:
+    def _lag_problem(self, name: str, peer: Progress | None) -> str:
         if peer is None:
             return "is not connected: a promotion would lose what is committed meanwhile"
-        bound = self._state.timing.dr_lag_alarm
-        if self.lag(peer).ns <= bound:
-            self._late_since.pop(name, None)
+        limit_ns = self._state.timing.dr_lag_alarm
+        if self.lag(peer).ns <= limit_ns:
+            self._late_since_ns.pop(name, None)
             return ""
-        since = self._late_since.setdefault(name, self._state.now_ns)
-        lasts = self._state.now_ns - since >= LATE_LASTS
-        return f"is more than {bound // 1_000_000} ms behind" if lasts else ""
+        late_since_ns = self._late_since_ns.setdefault(name, self._state.now_ns)
+        if self._state.now_ns - late_since_ns < LATE_LASTS:
+            return ""
+        return f"is more than {limit_ns // MS} ms behind"
 
 
 def loss_bound(state: NodeState, follower: Follower) -> LossBound:
-    """What a promotion would lose, by what primary and others said last."""
-    entries = max(state.committed_told, follower.primary_end) - follower.held
-    entries = max(entries, 0)
+    """Bound the loss of a promotion, from the last reports of the primary and other peers."""
+    possibly_committed = max(state.committed_reported, follower.primary_end)
+    entries = max(possibly_committed - follower.verified_index, 0)
     if follower.led_ns is None:
         return LossBound(entries, state.now_ns, heard=False)
     return LossBound(entries, state.now_ns - follower.led_ns, heard=True)
 
 
 def why_not_promoted(state: NodeState, heard_ns: int | None) -> str:
-    """Why a node that follows is not to be promoted, "" if it may be."""
+    """Why a follower may not be promoted now; "" if it may."""
     if state.plan.kind(state.me.name) != DR:
         return "only a DR node is promoted"
     if heard_ns is None or state.now_ns - heard_ns >= PROMOTE_SILENCE:
         return ""
+    silent_ms = (state.now_ns - heard_ns) // MS
     return (
-        f"{state.primary or 'the primary'} is alive: it was heard "
-        f"{(state.now_ns - heard_ns) // 1_000_000} ms ago. Where the other site is to be left, "
-        f"stop its data nodes first; this node can lead {PROMOTE_SILENCE // 1_000_000_000} s after "
-        "it heard the last of them"
+        f"{state.primary or 'the primary'} is alive: it was heard {silent_ms} ms ago. Where the "
+        "other site is to be left, stop its data nodes first; this node can lead "
+        f"{PROMOTE_SILENCE // NS_PER_S} s after it heard the last of them"
     )
 
 
 def promote(state: NodeState) -> None:
-    """Begin a new generation with this node alone; its register is its own from now on."""
+    """Begin a new generation with this node alone, under a register of its own."""
     generation = max(state.me.generation, state.plan.given_up) + 1
     epoch = max(state.promised, state.register.epoch, state.epoch) + PROMOTION_EPOCHS
     state.me = state.me.of_generation(generation)
@@ -155,5 +174,7 @@ def promote(state: NodeState) -> None:
     state.promise(epoch)
     state.out.append(NewGeneration(value))
     state.register = value
-    state.register_known = state.register_healthy = True
-    state.epoch, state.primary = epoch, state.me.name
+    state.register_known = True
+    state.register_healthy = True
+    state.epoch = epoch
+    state.primary = state.me.name

@@ -1,8 +1,9 @@
-"""One node of the replicated log, sans-io: inputs in, effects out (`effects.py` has the duties).
+"""The entry point of the replication state machine: inputs in, effects out.
 
-The roles and the way between them. It owns the node's facts, dispatches messages by sender and
-epoch, and hands out effects. No clock, thread, socket or disk: times are arguments, the journal is
-read through `LogView` only. Not thread-safe: its shell holds one lock around each call.
+`Replica` owns the node's protocol state and passes each input to the current role. It uses no
+clock, thread, socket or disk: times are arguments, and the journal is read only through
+`LogView`. It is not thread-safe, so its shell holds one lock around each call. `effects.py`
+lists the shell's duties.
 
     link, register, log writer, engine, operator  --inputs-->  Replica  --effects-->  shell
 
@@ -38,11 +39,11 @@ RESUMED_AFTER_TICKS = 2 * REST_MAX
 """A longer gap between ticks, in ns, means that the process was paused."""
 
 RECENT_BYTES = 4 * 1024 * 1024
-"""Most that `recent` gives at a time, bytes."""
+"""The most bytes that one call of `Replica.recent` returns."""
 
 
 class NotPrimaryError(Exception):
-    """This node does not lead in the epoch of the proposal; the entry is not in the log."""
+    """A log entry was refused because this node is not the primary of the entry's epoch."""
 
 
 class Replica:
@@ -50,12 +51,12 @@ class Replica:
 
     Args:
         identity: this node.
-        plan: all nodes; the same on each.
+        plan: the node list, which is the same on every node.
         log: the journal, for reading.
-        stored: what meta store and journal hold.
+        stored: the promise and commit index that were stored before the start.
         now_ns: monotonic time of the start.
-        timing: times of the protocol.
-        chance: fault injection of the simulator; production leaves it.
+        timing: the protocol's intervals and timeouts.
+        chance: the simulator's fault injection; production keeps the default.
         digest_every: compare digests at multiples of this log index.
         snapshot_gap: a follower that lacks more entries before the newest snapshot gets that.
         doubt: what the log may have lost at its end.
@@ -75,11 +76,13 @@ class Replica:
         snapshot_gap: int = SNAPSHOT_GAP_ENTRIES,
         doubt: TailDoubt | None = None,
     ) -> None:
-        self._newest_link: dict[str, int] = {}
-        self._state = state = NodeState(
+        self._newest_link_generation: dict[str, int] = {}
+        state = NodeState(
             identity, plan, log, stored, timing=timing or Timing(), now_ns=now_ns, chance=chance
         )
-        state.epoch, state.doubt = stored.promised, doubt
+        state.epoch = stored.promised
+        state.doubt = doubt
+        self._state = state
         self._roles = Roles(state, DigestWatch(state, digest_every), snapshot_gap)
         self.grantor = Grantor(state, self._roles)
         state.recall = self.grantor.recall
@@ -120,16 +123,17 @@ class Replica:
         tail = self._state.tail
         if not tail.first_in_memory <= first <= last <= tail.durable_index:
             return []
-        return [(one.log_index, one.entry) for one in tail.entries(first, last, RECENT_BYTES)]
+        records = tail.entries(first, last, RECENT_BYTES)
+        return [(record.log_index, record.entry) for record in records]
 
     def may_serve(self, now_ns: int) -> bool:
-        """The lease: this node leads, its first entry is committed, reads are the newest ones."""
+        """Whether this node leads, has committed an entry of its own and holds the lease."""
         primary = self._roles.primary
         return (
             primary is not None
             and not self._state.is_halted
             and not self._roles.requests.transfer_to
-            and self._state.committed > primary.began_at
+            and self._state.committed > primary.inherited_index
             and self.lease_until_ns(now_ns) > now_ns
         )
 
@@ -172,99 +176,101 @@ class Replica:
         return loss_bound(self._state, self._roles.follower)
 
     def on_plan(self, now_ns: int, plan: ClusterPlan) -> list[Effect]:
-        """The node list changed, as `reconfiguration.why_not_changed` allows."""
-        state = self._at(now_ns)
-        retired = tuple(f"_{node.name}" for node in state.plan.nodes if node not in plan.nodes)
+        """Adopt a changed node list, which `reconfiguration.why_not_changed` has accepted."""
+        state = self._begin_input(now_ns)
+        retired_nodes = [node for node in state.plan.nodes if node not in plan.nodes]
         state.plan = plan
-        for name in [name for name in state.alarms if name.endswith(retired)]:
-            state.alarm(name, "")
-        return self._effects()
+        # The name of an alarm about a peer ends in the peer's name.
+        retired_suffixes = tuple(f"_{node.name}" for node in retired_nodes)
+        for alarm_name in list(state.alarms):
+            if alarm_name.endswith(retired_suffixes):
+                state.alarm(alarm_name, "")
+        return self._finish_input()
 
     def on_link_up(self, now_ns: int, peer: str, link: int) -> list[Effect]:
         """Register a new link to `peer`, replacing any older one.
 
         A late event for a superseded link is ignored: it may come from a process that has exited.
         """
-        state = self._at(now_ns)
-        if link <= self._newest_link.get(peer, -1):
-            return self._effects()
-        self._newest_link[peer] = link
+        state = self._begin_input(now_ns)
+        if link <= self._newest_link_generation.get(peer, -1):
+            return self._finish_input()
+        self._newest_link_generation[peer] = link
         if peer in state.links:
             self._roles.link_lost(peer)
-        state.links[peer] = Link(link, state.now_ns, None, state.now_ns)
+        state.links[peer] = Link(link, up_ns=state.now_ns, hello=None, hello_sent_ns=state.now_ns)
         self._roles.say_hello(peer, wants_reply=state.is_promoted, why="")
-        return self._effects()
+        return self._finish_input()
 
     def on_link_down(self, now_ns: int, peer: str, link: int) -> list[Effect]:
-        """The link is gone."""
-        state = self._at(now_ns)
-        known = state.links.get(peer)
-        if known is not None and known.generation == link:
+        """Handle the end of a link. A late event for a superseded link is ignored."""
+        state = self._begin_input(now_ns)
+        live_link = state.links.get(peer)
+        if live_link is not None and live_link.generation == link:
             self._roles.link_lost(peer)
-        return self._effects()
+        return self._finish_input()
 
     def on_relinking(self, now_ns: int) -> list[Effect]:
-        """A handshake is under way that may restore the link to the primary. Call before a tick."""
-        self._beside_grant(now_ns)
+        """Delay a takeover while a handshake may restore the primary's link. Call before a tick."""
+        self._begin_input_under_grant(now_ns)
         self._roles.takeover.on_relinking()
-        return self._effects()
+        return self._finish_input()
 
     def on_message(self, now_ns: int, peer: str, link: int, envelope: m.Envelope) -> list[Effect]:
-        """A message came over a link."""
-        state = self._beside_grant(now_ns)
-        known = state.links.get(peer)
-        if known is None or known.generation != link or state.is_halted:
-            return self._effects()
+        """Handle a peer's message, unless it arrived on a superseded link."""
+        state = self._begin_input_under_grant(now_ns)
+        live_link = state.links.get(peer)
+        if live_link is None or live_link.generation != link or state.is_halted:
+            return self._finish_input()
         if self.grantor.is_granted and not self.grantor.is_routine(peer, envelope):
             self.grantor.recall("a peer's message")
         self._roles.on_message(peer, link, envelope)
-        self._roles.requests.progressed(self._roles.primary)
-        return self._effects()
+        self._roles.requests.on_progress(self._roles.primary)
+        return self._finish_input()
 
     def on_register(self, now_ns: int, value: RegisterValue) -> list[Effect]:
-        """The newest committed value; repeats and older ones are ignored."""
-        state = self._beside_grant(now_ns)
+        """Handle a committed register value. Duplicates and older values are ignored."""
+        state = self._begin_input_under_grant(now_ns)
         if value.generation > state.me.generation:
             state.halt(GENERATION_OLD, OLD_GENERATION.format(value.generation))
-            return self._effects()
-        first = not state.register_known
+            return self._finish_input()
+        is_new = not state.register_known or value.version > state.register.version
         state.register_known = True
-        if value.generation == state.me.generation and (
-            first or value.version > state.register.version
-        ):
+        if value.generation == state.me.generation and is_new:
             self.grantor.recall("the cluster is changing")
             self._roles.register_changed(value)
-        return self._effects()
+        return self._finish_input()
 
     def on_register_health(self, now_ns: int, *, healthy: bool) -> list[Effect]:
-        """Whether the register answers here: a quorum was heard lately."""
-        state = self._beside_grant(now_ns)
+        """Record whether this node has recently heard a quorum of the register."""
+        state = self._begin_input_under_grant(now_ns)
         state.register_healthy = healthy
         if self._roles.primary is not None:
             text = "" if healthy else "the register has no quorum here; nothing new is served"
             state.alarm("REGISTER", text)
-        return self._effects()
+        return self._finish_input()
 
     def on_clock(
         self, now_ns: int, *, is_wrong: bool, is_unchecked: bool, is_outvoted: bool = False
     ) -> list[Effect]:
-        """What the comparison of the voters' wall clocks says of this node's (rule 14)."""
-        state = self._beside_grant(now_ns)
-        state.is_clock_wrong, state.is_clock_unchecked = is_wrong, is_unchecked
+        """Record how this node's wall clock compares with the other voters' (rule 14)."""
+        state = self._begin_input_under_grant(now_ns)
+        state.is_clock_wrong = is_wrong
+        state.is_clock_unchecked = is_unchecked
         state.is_clock_outvoted = is_outvoted
-        return self._effects()
+        return self._finish_input()
 
     def on_vitals(self, now_ns: int, vitals: Vitals) -> list[Effect]:
-        """What the shell has measured (rules 16 and 17). Call every `health.REPORT_NS`."""
-        self._beside_grant(now_ns)
+        """Record the shell's measurements (rules 16 and 17). Call every `health.REPORT_NS`."""
+        self._begin_input_under_grant(now_ns)
         self._roles.health.on_vitals(vitals)
-        return self._effects()
+        return self._finish_input()
 
     def ask_restart(self, now_ns: int, *, is_needed: bool) -> list[Effect]:
         """Ask for a restart to repair this node, or stop asking. Repeat until `may_restart`."""
-        self._beside_grant(now_ns)
+        self._begin_input_under_grant(now_ns)
         self._roles.health.ask_restart(is_needed=is_needed)
-        return self._effects()
+        return self._finish_input()
 
     @property
     def may_restart(self) -> bool:
@@ -272,85 +278,86 @@ class Replica:
         return self._roles.primary is None and self._roles.health.may_restart
 
     def on_cas_result(self, now_ns: int, token: int, outcome: CasOutcome) -> list[Effect]:
-        """The answer to a CompareAndSet. LOST and UNKNOWN settle with the next value seen."""
-        state = self._at(now_ns)
+        """Handle a CompareAndSet's outcome. LOST and UNKNOWN settle with the next value seen."""
+        state = self._begin_input(now_ns)
         pending = state.change.pending
-        if pending is not None and state.change.is_mine(token):
+        if pending is not None and state.change.is_pending_token(token):
             if outcome is CasOutcome.WON:
                 self._roles.register_changed(pending.new)
             else:
-                state.change.outcome(token, is_unknown=outcome is CasOutcome.UNKNOWN)
-        return self._effects()
+                state.change.record_outcome(token, is_unknown=outcome is CasOutcome.UNKNOWN)
+        return self._finish_input()
 
     def propose(self, now_ns: int, epoch: int, index: int, entry: bytes) -> list[Effect]:
-        """Primary: the next entry, which its shell flushes at the same time (`on_durable`).
+        """As primary, replicate the next entry, which the shell flushes at the same time.
 
         Raises:
             NotPrimaryError: this node does not lead in `epoch`.
             ValueError: `index` is not the next one.
         """
-        state = self._at(now_ns)
+        state = self._begin_input(now_ns)
         primary = self._roles.primary
         if primary is None or primary.leadership_epoch != epoch or state.is_halted:
             raise NotPrimaryError(f"epoch {epoch}: {state.primary or 'no one known'} leads")
         state.tail.push(index, entry)
-        primary.proposed()
-        return self._effects()
+        primary.on_proposed()
+        return self._finish_input()
 
     def on_durable(self, now_ns: int, index: int, digest: bytes) -> list[Effect]:
-        """The log is flushed up to `index`, whose chain digest is `digest`."""
-        state = self._at(now_ns)
-        if state.tail.flushed(index, digest):
+        """Record that the log is flushed up to `index`, whose chain digest is `digest`."""
+        state = self._begin_input(now_ns)
+        has_advanced = state.tail.flushed(index, digest)
+        if has_advanced:
             self._roles.flushed()
-            self._roles.requests.progressed(self._roles.primary)
-        return self._effects()
+            self._roles.requests.on_progress(self._roles.primary)
+        return self._finish_input()
 
     def on_truncated(self, now_ns: int, first_removed: int) -> list[Effect]:
-        """A Truncate was performed; whatever was to be written before it is flushed."""
-        state = self._at(now_ns)
+        """Record a completed truncation, which implies that all earlier writes are flushed."""
+        state = self._begin_input(now_ns)
         state.tail.was_cut(first_removed - 1)
         self._roles.flushed()
-        return self._effects()
+        return self._finish_input()
 
     def on_applied(self, now_ns: int, index: int, events_digest: bytes) -> list[Effect]:
-        """The engine applied an entry; also for each entry of a replay at the start."""
-        state = self._beside_grant(now_ns)
+        """Record that the engine has applied an entry, also during the replay at the start."""
+        state = self._begin_input_under_grant(now_ns)
         state.applied_index = index
         report = self._roles.digests.on_applied(index, events_digest)
         if report is not None and self._roles.primary is None and self._roles.follower.sync_id:
             state.send(state.primary, report)
         if self._roles.primary is not None:
             self._roles.digests.compare()
-        return self._effects()
+        return self._finish_input()
 
     def on_entries_read(self, now_ns: int, read: ReadEntries, entries: list[bytes]) -> list[Effect]:
         """Handle the result of ReadEntries: entries from `read.first`, or none if pruned."""
-        self._beside_grant(now_ns)
+        self._begin_input_under_grant(now_ns)
         if self._roles.primary is not None:
             progress = self._roles.primary.peers.get(read.peer)
             if progress is not None and progress.link == read.link:
                 self._roles.primary.stream.on_entries_read(progress, read.first, entries)
         else:
             self._roles.donor.on_entries_read(read, entries)
-        return self._effects()
+        return self._finish_input()
 
     def on_chunk_read(self, now_ns: int, read: ReadChunk, data: bytes | None) -> list[Effect]:
-        """ReadChunk was performed; no data = that snapshot is no longer there."""
-        self._beside_grant(now_ns)
+        """Handle the result of ReadChunk: the chunk, or no data if its snapshot is gone."""
+        self._begin_input_under_grant(now_ns)
         if self._roles.primary is not None:
             progress = self._roles.primary.peers.get(read.peer)
             if progress is not None and progress.link == read.link:
                 self._roles.primary.stream.on_chunk_read(progress, read, data)
-        return self._effects()
+        return self._finish_input()
 
     def on_snapshot(self, now_ns: int, snapshot: SnapshotFacts) -> list[Effect]:
-        """A snapshot was stored here, which may be given to a follower; the log may be shorter."""
-        state = self._beside_grant(now_ns)
+        """Record a newly stored snapshot to offer to followers, and any pruning of the log."""
+        state = self._begin_input_under_grant(now_ns)
         self._roles.snapshot = snapshot
         state.tail.prefix_dropped()
         if self._roles.primary is not None:
             self._roles.primary.stream.snapshot = snapshot
-        return self._effects()
+        return self._finish_input()
 
     def announce_rules(self, version: int) -> None:
         """Greet with this rules version from now on, and refuse peers that cannot run it."""
@@ -359,15 +366,16 @@ class Replica:
     def peer_rules(self) -> dict[str, int]:
         """Newest rules version of each unfenced peer that keeps the log; 0 = not connected."""
         state = self._state
-        found = {}
+        versions = {}
         for node in state.plan.nodes:
-            if node.kind != ARBITER and node.name not in {state.me.name, *state.register.fenced}:
-                link = state.links.get(node.name)
-                hello = link.hello if link else None
-                found[node.name] = (
-                    newest_rules(hello.software, hello.engine_version) if hello else 0
-                )
-        return found
+            if node.kind == ARBITER or node.name in {state.me.name, *state.register.fenced}:
+                continue
+            link = state.links.get(node.name)
+            if link and link.hello:
+                versions[node.name] = newest_rules(link.hello.software, link.hello.engine_version)
+            else:
+                versions[node.name] = 0
+        return versions
 
     def release_prefix(self, before: int) -> int:
         """Release entries below `before` for pruning; return the first index that must stay."""
@@ -377,53 +385,57 @@ class Replica:
         return before
 
     def skip_damaged(self, index: int) -> None:
-        """An entry cannot be repaired: followers that need it get a newer snapshot, if any."""
-        snapshot, tail = self._roles.snapshot, self._state.tail
+        """Give up an irreparable entry: followers that need it get a newer snapshot, if any."""
+        snapshot = self._roles.snapshot
+        tail = self._state.tail
         if snapshot is not None and index < snapshot.log_index <= tail.last_index:
-            tail.release(index + 2)  # the digest before the first entry must be readable
+            # The next entry goes too, because the digest before the first one must be readable.
+            tail.release(index + 2)
 
     def on_installed(self, now_ns: int, log_index: int, chain_digest: bytes) -> list[Effect]:
-        """InstallSnapshot was performed; log and engine stand at `log_index`."""
-        self._at(now_ns)
-        self._roles.digests.rebuilt()
+        """Record that a snapshot is installed, so that log and engine stand at `log_index`."""
+        self._begin_input(now_ns)
+        self._roles.digests.clear()
         self._roles.intake.on_installed(log_index, chain_digest)
-        return self._effects()
+        return self._finish_input()
 
     def on_install_failed(self, now_ns: int, why: str) -> list[Effect]:
-        """The snapshot did not verify; nothing was changed."""
-        self._at(now_ns)
+        """Record that a snapshot failed verification, which left the node unchanged."""
+        self._begin_input(now_ns)
         self._roles.intake.on_install_failed(why)
-        return self._effects()
+        return self._finish_input()
 
     def on_tick(self, now_ns: int, *, write_waits: bool = False) -> list[Effect]:
         """Run timers. Call at least twice per heartbeat interval, or after `rest_ns`."""
-        state = self._beside_grant(now_ns)
+        state = self._begin_input_under_grant(now_ns)
+        roles = self._roles
         if state.is_halted:
-            return self._effects()
-        still_ns = state.now_ns - self._last_tick_ns
-        if still_ns > RESUMED_AFTER_TICKS:
-            self._roles.takeover.on_resume()
-            if self._roles.primary is not None:
-                self._roles.primary.on_resume(still_ns)
+            return self._finish_input()
+        gap_ns = state.now_ns - self._last_tick_ns
+        if gap_ns > RESUMED_AFTER_TICKS:
+            roles.takeover.on_resume()
+            if roles.primary is not None:
+                roles.primary.on_resume(gap_ns)
         self._last_tick_ns = state.now_ns
-        again = state.change.again(state.now_ns, state.timing.retry)
-        if again is not None:
-            state.out.append(again)
-        self._roles.greet()
-        if self._roles.primary is not None and self._roles.membership is not None:
-            self._roles.primary.on_tick(write_waits=write_waits)
-            requests = self._roles.requests
-            if target := self._roles.primary.give_way(is_switching=bool(requests.transfer_to)):
+        retry = state.change.retry_if_due(state.now_ns, state.timing.retry)
+        if retry is not None:
+            state.out.append(retry)
+        roles.check_handshakes()
+        if roles.primary is not None and roles.membership is not None:
+            roles.primary.on_tick(write_waits=write_waits)
+            is_switching = bool(roles.requests.transfer_to)
+            successor = roles.primary.check_hand_over(is_switching=is_switching)
+            if successor:
                 self.grantor.recall("the cluster is changing")
-                requests.hand_over(target)
-            self._roles.membership.on_tick(is_offered=self.is_offered)
-            self._roles.lag.on_tick(self._roles.primary)
+                roles.requests.hand_over(successor)
+            roles.membership.on_tick(is_offered=self.is_offered)
+            roles.lag.on_tick(roles.primary)
         else:
-            self._roles.intake.on_tick()
-            if not self._roles.intake.is_installing:
-                self._roles.takeover.on_tick()
-        self._roles.requests.on_tick(self._roles.primary)
-        return self._effects()
+            roles.intake.on_tick()
+            if not roles.intake.is_installing:
+                roles.takeover.on_tick()
+        roles.requests.on_tick(roles.primary)
+        return self._finish_input()
 
     def rest_ns(self) -> int:
         """How long the shell may sleep after a tick if no input arrives; 0 = tick soon."""
@@ -432,17 +444,19 @@ class Replica:
     def request(
         self, now_ns: int, number: int, verb: str, subject: str = "", text: str = ""
     ) -> list[Effect]:
-        """An operator's request; an Answer with `number` follows.
+        """Queue an operator's request. An answer with the same `number` follows.
 
-        `verb`: transfer, fence, unfence (`subject`), degrade, set_mode (to `subject`); `text`: why.
+        `verb` is transfer, fence or unfence (`subject` is a node), set_mode (`subject` is the
+        mode) or degrade. `text` is the reason for a fence.
         """
-        state = self._at(now_ns)
+        state = self._begin_input(now_ns)
         leads = self._roles.primary is not None
-        if verb == "fence" and not leads and subject == state.register.primary != state.me.name:
+        names_other_primary = subject == state.register.primary and subject != state.me.name
+        if verb == "fence" and not leads and names_other_primary:
             self._roles.takeover.force({subject: text})
         self._roles.requests.ask(Request(number, verb, subject, text, state.now_ns))
         self._roles.requests.on_tick(self._roles.primary)
-        return self._effects()
+        return self._finish_input()
 
     def why_not_promoted(self, now_ns: int) -> str:
         """Why `promote_dr` would be refused here and now, "" if it would not."""
@@ -457,16 +471,16 @@ class Replica:
 
     def promote_dr(self, now_ns: int, number: int) -> list[Effect]:
         """Begin a new generation on this DR node, unless the primary is heard."""
-        state = self._at(now_ns)
-        answer = self._roles.requests.answer
-        why_not = self.why_not_promoted(now_ns)
-        if why_not:
-            answer(number, ok=False, text=why_not)
+        state = self._begin_input(now_ns)
+        requests = self._roles.requests
+        refusal = self.why_not_promoted(now_ns)
+        if refusal:
+            requests.answer(number, ok=False, text=refusal)
         else:
             promote(state)
             self._roles.begin_to_lead()
-            answer(number, ok=True, text=f"generation {state.me.generation} begins")
-        return self._effects()
+            requests.answer(number, ok=True, text=f"generation {state.me.generation} begins")
+        return self._finish_input()
 
     def grant(self, now_ns: int, start: Callable[[Grant], Machine]) -> bool:
         """Lend the steady state to the machine that `start` makes; False if that cannot be now.
@@ -478,37 +492,42 @@ class Replica:
 
     def catch_up(self, now_ns: int) -> list[Effect]:
         """Adopt what has happened under the grant, if there is one."""
-        self._beside_grant(now_ns)
-        return self._effects()
+        self._begin_input_under_grant(now_ns)
+        return self._finish_input()
 
     def recall(self, now_ns: int, why: str) -> list[Effect]:
         """End the grant, if there is one."""
-        self._at(now_ns, why)
-        return self._effects()
+        self._begin_input(now_ns, why)
+        return self._finish_input()
 
-    # Begin an input that needs the log to stand still.
-    def _at(self, now_ns: int, why: str = "the cluster is changing") -> NodeState:
+    def _begin_input(
+        self, now_ns: int, recall_reason: str = "the cluster is changing"
+    ) -> NodeState:
+        """Begin an input that needs the log to stand still, and so ends any native grant."""
         self._state.now_ns = max(now_ns, self._state.now_ns)
-        self.grantor.recall(why)
+        self.grantor.recall(recall_reason)
         return self._state
 
-    # Begin an input during which the native machine may go on.
-    def _beside_grant(self, now_ns: int) -> NodeState:
+    def _begin_input_under_grant(self, now_ns: int) -> NodeState:
+        """Begin an input during which the native machine may go on, and adopt its progress."""
         self._state.now_ns = max(now_ns, self._state.now_ns)
         self.grantor.adopt()
         return self._state
 
-    # Finish an input: request a new sync if needed, announce any role change, return the effects.
-    def _effects(self) -> list[Effect]:
+    def _finish_input(self) -> list[Effect]:
+        """Request a new sync if needed, announce any role change, and return the effects."""
         state = self._state
+        roles = self._roles
         self.grantor.review()
-        if self._roles.follower.why_lost:
-            why, self._roles.follower.why_lost = self._roles.follower.why_lost, ""
-            self._roles.follower.leave()
-            self._roles.say_hello(state.primary, wants_reply=False, why=why)
-        role = self._roles.role_now()
-        if role != self._roles.role:
-            self._roles.role = role
+        resync_reason = roles.follower.resync_reason
+        if resync_reason:
+            roles.follower.resync_reason = ""
+            roles.follower.drop_sync()
+            roles.say_hello(state.primary, wants_reply=False, why=resync_reason)
+        role = roles.role_now()
+        if role != roles.role:
+            roles.role = role
             state.out.append(role)
-        effects, state.out = state.out, []
+        effects = state.out
+        state.out = []
         return effects

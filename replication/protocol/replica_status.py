@@ -12,17 +12,17 @@ from replication.register import RegisterValue
 
 
 class PeerStatus(NamedTuple):
-    """One other node as this one sees it.
+    """The replication status of one other node, as this node reports it to operators.
 
     Attributes:
-        name: of the node.
-        kind: data, dr or arbiter.
+        name: the peer's node name.
+        kind: data, dr, replica or arbiter.
         linked: a link is up.
-        stage: of its stream in lower case, "" unless this node leads and knows it.
-        durable_index: flushed there and equal to this log; -1 = unknown.
-        applied_index: fed to its engine; -1 = unknown.
-        lag: behind what is committed; None unless this node leads and knows it.
-        heard_ns_ago: since its last message; -1 = never heard.
+        stage: the `Stage` of its stream in lower case; "" unless this node leads and knows it.
+        durable_index: newest entry that it has flushed and that equals ours; -1 = unknown.
+        applied_index: newest entry fed to its engine; -1 = unknown.
+        lag: how far it is behind the commit index; None unless this node leads and knows it.
+        heard_ns_ago: time since its last message; -1 = never heard.
         in_sync: the register lists it.
     """
 
@@ -38,7 +38,7 @@ class PeerStatus(NamedTuple):
 
 
 class ReplicaStatus(NamedTuple):
-    """This node.
+    """This node's replication status: role, register, log indexes, alarms and peers.
 
     Attributes:
         role: as announced; `role.epoch` is that of the leadership.
@@ -50,7 +50,7 @@ class ReplicaStatus(NamedTuple):
         durable_index: newest entry flushed.
         committed_index: newest entry committed.
         applied_index: newest entry fed to the engine.
-        alarms: sentences by name.
+        alarms: the text of each raised alarm, by name.
         peers: all other nodes, in the order of the plan.
     """
 
@@ -72,22 +72,22 @@ def status_of(
 ) -> ReplicaStatus:
     """Build the status of this node and its peers."""
     peers = []
-    for plan in state.plan.nodes:
-        if plan.name == state.me.name:
+    for node in state.plan.nodes:
+        if node.name == state.me.name:
             continue
-        progress = primary.peers.get(plan.name) if primary is not None else None
-        heard = state.last_heard.get(plan.name)
+        progress = primary.peers.get(node.name) if primary is not None else None
+        heard_ns = state.last_heard.get(node.name)
         peers.append(
             PeerStatus(
-                name=plan.name,
-                kind=plan.kind,
-                linked=plan.name in state.links,
+                name=node.name,
+                kind=node.kind,
+                linked=node.name in state.links,
                 stage="" if progress is None else progress.stage.name.lower(),
                 durable_index=-1 if progress is None else progress.match,
                 applied_index=-1 if progress is None else progress.applied_index,
                 lag=None if progress is None else lag.lag(progress),
-                heard_ns_ago=-1 if heard is None else state.now_ns - heard,
-                in_sync=plan.name in state.register.in_sync,
+                heard_ns_ago=-1 if heard_ns is None else state.now_ns - heard_ns,
+                in_sync=node.name in state.register.in_sync,
             )
         )
     return ReplicaStatus(

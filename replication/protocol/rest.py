@@ -23,20 +23,24 @@ def rest_ns(state: NodeState, roles: Roles) -> int:
     if state.is_halted or state.change.pending is not None or not roles.requests.is_idle:
         return 0
     if roles.primary is not None:
-        return min(_until_beat(state, roles.primary), REST_MAX)
+        return min(_primary_sleep_ns(state, roles.primary), REST_MAX)
     follower = roles.follower
-    patience = FOLLOWER_BEATS * state.timing.heartbeat
-    is_well = (
+    sleep_ns = FOLLOWER_BEATS * state.timing.heartbeat
+    is_steady = (
         state.primary in state.links
         and follower.sync_id
-        and state.now_ns - follower.heard_ns <= patience
+        and state.now_ns - follower.heard_ns <= sleep_ns
         and not roles.intake.is_active
     )
-    return min(patience, REST_MAX) if is_well else 0
+    return min(sleep_ns, REST_MAX) if is_steady else 0
 
 
-def _until_beat(state: NodeState, primary: Primary) -> int:
-    is_well = primary.is_quiet and not primary.is_stepping_aside
-    if is_well and all(map(primary.is_level, primary.peers.values())):
+def _primary_sleep_ns(state: NodeState, primary: Primary) -> int:
+    """The time until the next heartbeat if the primary is idle, else 0.
+
+    A busy primary keeps ticking, because each tick sends the DR node the entries that it lacks.
+    """
+    is_idle = primary.is_quiet and not primary.is_stepping_aside
+    if is_idle and all(map(primary.is_caught_up, primary.peers.values())):
         return max(primary.next_beat_ns - state.now_ns, 0)
-    return 0  # while orders come, what DR lacks is sent at each tick
+    return 0

@@ -1,4 +1,4 @@
-"""The primary lets followers restart for a repair: one at a time, and outside the in-sync set."""
+"""Restarts for a repair: the primary permits one follower at a time, out of the in-sync set."""
 
 from __future__ import annotations
 
@@ -9,41 +9,58 @@ from replication.protocol.primary import Primary
 
 
 class Restarts:
-    """Chooses the follower, during one leadership.
+    """Chooses which follower may restart to repair its data, and sends it the permission.
+
+    One instance serves one leadership.
 
     Attributes:
-        chosen: the follower that `Membership` is to keep out of the in-sync set, or "".
+        chosen: the follower that the primary keeps out of the in-sync set, or "".
     """
 
     def __init__(self, state: NodeState, primary: Primary) -> None:
-        self._state, self._primary = state, primary
+        self._state = state
+        self._primary = primary
         self.chosen = ""
-        self._permitted_ns = 0
+        self._permitted_ns = 0  # when MayRestart was last sent to it; 0 = not yet
 
     def on_tick(self, *, one_is_enough: bool) -> None:
-        """Choose, and permit once commits do not need that node. No change may be pending."""
-        state, primary = self._state, self._primary
-        asking = primary.needing_restart()
-        if not (self._permitted_ns and self.chosen in asking):
-            spared = (one for one in asking if self._is_spared(one, one_is_enough=one_is_enough))
-            self.chosen, self._permitted_ns = next(spared, ""), 0
-        is_out = self.chosen and self.chosen not in state.register.in_sync and primary.may_commit
-        if is_out and state.now_ns - self._permitted_ns > state.timing.retry:
+        """Choose a follower, and permit its restart once commits do not need it.
+
+        No register change may be pending.
+        """
+        state = self._state
+        primary = self._primary
+        requesters = primary.needing_restart()
+        is_choice_binding = self._permitted_ns and self.chosen in requesters
+        if not is_choice_binding:
+            dispensable = (
+                name for name in requesters if self._can_spare(name, one_is_enough=one_is_enough)
+            )
+            self.chosen = next(dispensable, "")
+            self._permitted_ns = 0
+        if not self.chosen or self.chosen in state.register.in_sync or not primary.may_commit:
+            return
+        if state.now_ns - self._permitted_ns > state.timing.retry:
             self._permitted_ns = state.now_ns
             state.send(self.chosen, MayRestart())
 
-    def _is_spared(self, name: str, *, one_is_enough: bool) -> bool:
-        state, primary, register = self._state, self._primary, self._state.register
-        staying = {state.me.name, *primary.answering()} - {name}
-        if {*state.plan.data_nodes(), *register.in_sync} - {name, *staying, *register.fenced}:
+    def _can_spare(self, name: str, *, one_is_enough: bool) -> bool:
+        """Whether the cluster can do without a follower while it restarts."""
+        state = self._state
+        primary = self._primary
+        register = state.register
+        staying = {state.me.name, *primary.answering_members()} - {name}
+        expected = {*state.plan.data_nodes(), *register.in_sync} - {name, *register.fenced}
+        if not expected <= staying:
             return False
         if len(staying) > 1:
             return True
-        remotes = [
-            one.name in primary.peers and not primary.is_answerless(primary.peers[one.name])
-            for one in state.plan.nodes
-            if one.kind == DR and one.name not in {name, *register.fenced}
+        # Only this node would stay in sync, so the answer depends on the DR nodes.
+        dr_answers = [
+            node.name in primary.peers and not primary.is_unresponsive(primary.peers[node.name])
+            for node in state.plan.nodes
+            if node.kind == DR and node.name not in {name, *register.fenced}
         ]
         if one_is_enough:
-            return all(remotes)
-        return register.on_single_copy == "spare" and name in register.in_sync and any(remotes)
+            return all(dr_answers)
+        return register.on_single_copy == "spare" and name in register.in_sync and any(dr_answers)

@@ -9,7 +9,15 @@ from replication.protocol.digest_watch import DigestWatch
 from replication.protocol.effects import CloseLink, Role
 from replication.protocol.fencing import Standing, standing
 from replication.protocol.follower import Follower
-from replication.protocol.greeting import CODES, GENERATION_OLD, GIVEN_UP, given_up, hello_of, judge
+from replication.protocol.greeting import (
+    CODES,
+    GENERATION_OLD,
+    GIVEN_UP,
+    Refusal,
+    given_up,
+    hello_of,
+    judge,
+)
 from replication.protocol.health import HealthWatch
 from replication.protocol.log_stream import SnapshotFacts
 from replication.protocol.membership import Membership
@@ -39,7 +47,10 @@ GIVEN_UP_HERE = (
 
 
 class Roles:
-    """The machines of all roles; `primary` and `membership` exist while this node leads."""
+    """Dispatches replication messages to a node's roles, and switches between those roles.
+
+    `primary` and `membership` exist only while this node leads.
+    """
 
     def __init__(self, state: NodeState, digests: DigestWatch, snapshot_gap: int) -> None:
         self.state = state
@@ -57,11 +68,11 @@ class Roles:
         self.snapshot_gap = snapshot_gap
         self.role = Role("", 0, "")
         self.heard_primary_ns: int | None = None
-        self.boots: dict[str, int] = {}
-        self.old_boots: dict[str, set[int]] = {}
+        self.boots: dict[str, int] = {}  # each peer's current boot id
+        self.old_boots: dict[str, set[int]] = {}  # each peer's earlier boot ids
 
     def on_message(self, peer: str, link: int, envelope: m.Envelope) -> None:
-        """A message came on the present link of `peer`."""
+        """Dispatch a message from the live link of `peer` by its type and epoch."""
         state = self.state
         body = envelope.body
         if type(body) is m.Hello:
@@ -75,14 +86,17 @@ class Roles:
             if state.alarms:
                 state.alarm(f"REFUSED_BY_{peer}", "")
             if type(body) in m.FROM_PRIMARY:
-                if self._admit(peer, envelope):
-                    self._obey(body)
+                is_admitted = self._admit_primary(peer, envelope)
+                if is_admitted:
+                    self._on_primary_message(body)
             elif isinstance(body, (m.Fetch, m.Fetched)):
-                self._recover(peer, body)
-            elif self.primary is not None and (
-                (envelope.epoch, envelope.primary) == (state.epoch, state.me.name)
+                self._on_recovery_message(peer, body)
+            elif (
+                self.primary is not None
+                and envelope.epoch == state.epoch
+                and envelope.primary == state.me.name
             ):
-                self._lead(peer, body)
+                self._on_follower_message(peer, body)
 
     def role_now(self) -> Role:
         """Derive this node's current role from its state."""
@@ -98,7 +112,7 @@ class Roles:
         return Role(STANDBY if state.is_in_sync else JOINING, state.epoch, state.primary)
 
     def flushed(self) -> None:
-        """More of the log is flushed."""
+        """Commit or acknowledge, after more of the log was flushed."""
         if self.primary is not None:
             self.primary.advance()
         else:
@@ -111,13 +125,13 @@ class Roles:
         state.send(peer, hello_of(state, wants_reply=wants_reply, leads=leads, why=why))
 
     def link_lost(self, peer: str) -> None:
-        """The link to a peer is gone."""
+        """Forget a peer's link, and notify the roles that used it."""
         state = self.state
         del state.links[peer]
         if self.primary is not None:
             self.primary.on_link_down(peer)
         elif peer == state.primary:
-            self.follower.leave()
+            self.follower.drop_sync()
             self.intake.link_lost()
             self.takeover.on_link_down(peer)
 
@@ -125,90 +139,117 @@ class Roles:
         state = self.state
         state.send(peer, m.Refused(code, text, state.promised))
         state.alarm(f"{code}_{peer}", text)
-        refused = Link(link, state.now_ns, None, state.now_ns, f"{code}: {text}")
-        state.links[peer] = refused
+        state.links[peer] = Link(
+            generation=link,
+            up_ns=state.now_ns,
+            hello=None,
+            hello_sent_ns=state.now_ns,
+            refused=f"{code}: {text}",
+        )
         if self.primary is not None:
             self.primary.on_link_down(peer)
 
-    def greet(self) -> None:
-        """Say Hello again where none came back; close the links of those who were refused."""
+    def check_handshakes(self) -> None:
+        """Repeat Hellos that got no answer, and close the links of refused peers."""
         state = self.state
         timing = state.timing
-        # A promoted node waits longer, because the other site's reply may cross a WAN.
-        patience = timing.retry if state.is_promoted else timing.heartbeat
+        # The delay lets the refusal reach the peer. A promoted node waits longer, because the other
+        # site's reply may cross a WAN.
+        close_delay_ns = timing.retry if state.is_promoted else timing.heartbeat
         for peer, link in list(state.links.items()):
-            waited = state.now_ns - link.hello_sent_ns
-            if link.refused and waited > patience:
-                state.out.append(CloseLink(peer, link.generation, link.refused))
-                # If the link stays open, greet again: the peer may be acceptable by then.
-                state.links[peer] = link._replace(hello_sent_ns=state.now_ns, refused="")
-            elif self._lacks_word(link) and not link.refused and waited > 2 * timing.retry:
+            waited_ns = state.now_ns - link.hello_sent_ns
+            if link.refused:
+                if waited_ns > close_delay_ns:
+                    state.out.append(CloseLink(peer, link.generation, link.refused))
+                    # If the link stays open, greet again: the peer may be acceptable by then.
+                    state.links[peer] = link._replace(hello_sent_ns=state.now_ns, refused="")
+            elif self._awaits_hello(link) and waited_ns > 2 * timing.retry:
                 state.links[peer] = link._replace(hello_sent_ns=state.now_ns)
                 self.say_hello(peer, wants_reply=True, why="no hello came")
 
-    def _lacks_word(self, link: Link) -> bool:
-        is_waiting = self.state.is_promoted and self.primary is None
-        return link.hello is None or (is_waiting and not link.is_answered)
+    def _awaits_hello(self, link: Link) -> bool:
+        # A promoted node needs a reply to its own Hello before it leads again (rule 13).
+        needs_reply = self.state.is_promoted and self.primary is None
+        return link.hello is None or (needs_reply and not link.is_answered)
 
-    # Generation conflicts take precedence over every other reason to refuse a peer.
-    def _is_of_another_generation(
+    def _handle_generation_conflict(
         self, peer: str, link: int, envelope: m.Envelope, hello: m.Hello
     ) -> bool:
+        """Refuse the peer or halt if a DR promotion separates the two; False if none does."""
         state = self.state
-        mine = state.me.generation
+        own_generation = state.me.generation
         if envelope.cluster != state.cluster_hash or hello.name != peer:
             return False
         refusal = given_up(state, peer, envelope, hello)
         if refusal is not None:
-            self._refuse(peer, link, *refusal)
-        elif envelope.generation > mine:
+            self._refuse(peer, link, refusal.code, refusal.text)
+            return True
+        if envelope.generation > own_generation:
             state.halt(GENERATION_OLD, OLD_GENERATION.format(envelope.generation))
-        elif envelope.generation == mine and state.is_promoted and self._others_lead(hello):
-            state.halt(GIVEN_UP, GIVEN_UP_HERE.format(peer, mine))
-        else:
-            return False
-        return True
+            return True
+        if (
+            envelope.generation == own_generation
+            and state.is_promoted
+            and self._peer_outranks(hello)
+        ):
+            state.halt(GIVEN_UP, GIVEN_UP_HERE.format(peer, own_generation))
+            return True
+        return False
 
-    # Of two nodes that were promoted into one generation only one gives way.
-    def _others_lead(self, hello: m.Hello) -> bool:
+    def _peer_outranks(self, hello: m.Hello) -> bool:
+        """Whether this promoted node must stop because of a peer in its generation."""
         promised = self.state.promised
         if hello.kind == PROMOTED:
-            return (hello.is_primary, hello.promised) > (self.primary is not None, promised)
+            # Of two nodes that were promoted into one generation, only one may stop.
+            peer_rank = (hello.is_primary, hello.promised)
+            own_rank = (self.primary is not None, promised)
+            return peer_rank > own_rank
         return hello.is_primary or hello.promised > promised
 
     def _on_hello(self, peer: str, link: int, envelope: m.Envelope, hello: m.Hello) -> None:
         state = self.state
-        if self._is_of_another_generation(peer, link, envelope, hello):
+        # Generation conflicts take precedence over every other reason to refuse a peer.
+        is_handled = self._handle_generation_conflict(peer, link, envelope, hello)
+        if is_handled:
             return
-        refusal = judge(state, peer, envelope, hello) or self._second_node(peer, hello)
+        refusal = judge(state, peer, envelope, hello)
+        if refusal is None:
+            refusal = self._check_duplicate_name(peer, hello)
         if refusal is not None:
-            self._refuse(peer, link, *refusal)
+            self._refuse(peer, link, refusal.code, refusal.text)
             return
-        known = state.links[peer]
-        is_answered = known.is_answered or (known.hello is not None and not hello.wants_reply)
-        state.links[peer] = known._replace(hello=hello, is_answered=is_answered)
+        live_link = state.links[peer]
+        # A peer sends its first Hello unasked, so only a later one can be a reply.
+        is_reply = live_link.hello is not None and not hello.wants_reply
+        is_answered = live_link.is_answered or is_reply
+        state.links[peer] = live_link._replace(hello=hello, is_answered=is_answered)
         for code in CODES:
             state.alarm(f"{code}_{peer}", "")
         state.last_heard[peer] = state.now_ns
-        state.committed_told = max(state.committed_told, hello.committed)
+        state.committed_reported = max(state.committed_reported, hello.committed)
         # Adopt the new epoch before replying. A reply in the old one would be refused and cost a
         # retry.
-        obeys = hello.is_primary and self._admit(peer, envelope)
+        is_admitted = False
+        if hello.is_primary:
+            is_admitted = self._admit_primary(peer, envelope)
         if hello.wants_reply and not state.is_halted:
             self.say_hello(peer, wants_reply=False, why="")
-        if obeys:
-            self._obey(hello)
+        if is_admitted:
+            self._on_primary_message(hello)
         elif not hello.is_primary and self.primary is not None:
             self.primary.on_hello(peer, hello)
 
-    # Two processes under one name look like restarts that alternate: a boot id comes back.
-    def _second_node(self, peer: str, hello: m.Hello) -> tuple[str, str] | None:
-        old = self.old_boots.setdefault(peer, set())
-        if hello.boot_id in old:
-            return "SAME_NAME", f"two nodes call themselves {peer!r}: stop one of them"
-        before = self.boots.get(peer, hello.boot_id)
-        if before != hello.boot_id:
-            old.add(before)
+    def _check_duplicate_name(self, peer: str, hello: m.Hello) -> Refusal | None:
+        """Record a peer's boot id, and refuse the peer if it had that id before.
+
+        Two processes under one name look like restarts that alternate between two boot ids.
+        """
+        old_boot_ids = self.old_boots.setdefault(peer, set())
+        if hello.boot_id in old_boot_ids:
+            return Refusal("SAME_NAME", f"two nodes call themselves {peer!r}: stop one of them")
+        previous_boot_id = self.boots.get(peer, hello.boot_id)
+        if previous_boot_id != hello.boot_id:
+            old_boot_ids.add(previous_boot_id)
         self.boots[peer] = hello.boot_id
         return None
 
@@ -224,15 +265,18 @@ class Roles:
             return
         state.alarm(f"REFUSED_BY_{peer}", f"{refused.code}: {refused.text}")
 
-    # Whether to obey a message that only a primary sends; follows a newer one, refuses a stale one.
-    def _admit(self, peer: str, envelope: m.Envelope) -> bool:
+    def _admit_primary(self, peer: str, envelope: m.Envelope) -> bool:
+        """Check the epoch of a primary's message (rule 4), and return whether to handle it.
+
+        This node follows a newer primary, refuses a stale one, and halts on two in one epoch.
+        """
         state = self.state
         if envelope.primary != peer:
             return False
         verdict = standing(state, peer, envelope)
         if verdict is Standing.STALE:
             state.send(peer, m.Refused("STALE_EPOCH", "", max(state.promised, state.epoch)))
-            self.takeover.heard_stale()
+            self.takeover.on_stale_primary()
             return False
         if verdict is Standing.CONFLICT:
             state.halt(
@@ -242,30 +286,30 @@ class Roles:
             return False
         if verdict is Standing.NEWER:
             self._follow(peer, envelope.epoch)
-        self.takeover.heard()
+        self.takeover.on_primary_heard()
         self.heard_primary_ns = state.now_ns
         return True
 
     def _follow(self, primary: str, epoch: int) -> None:
         state = self.state
-        met = primary != state.primary or self.primary is not None
+        is_new_primary = primary != state.primary or self.primary is not None
         self._stop_leading(primary)
         state.promise(epoch)
         self.follower.follow(primary, epoch)
-        if met:
+        if is_new_primary:
             self.intake.link_lost()
             self.takeover.on_other_primary()
 
-    def _obey(self, body: m.Body) -> None:
-        follower, state = self.follower, self.state
+    def _on_primary_message(self, body: m.Body) -> None:
+        state = self.state
+        follower = self.follower
         match body:
             case m.Append():
-                state.committed_told = max(state.committed_told, body.committed)
+                state.committed_reported = max(state.committed_reported, body.committed)
                 follower.on_append(body)
             case m.Heartbeat():
-                state.committed_told = max(state.committed_told, body.committed)
-                taking = self.intake.is_active
-                follower.on_heartbeat(body, is_taking_snapshot=taking)
+                state.committed_reported = max(state.committed_reported, body.committed)
+                follower.on_heartbeat(body, is_taking_snapshot=self.intake.is_active)
             case m.Hello():
                 follower.on_hello(body.last_index)
             case m.Probe():
@@ -289,7 +333,7 @@ class Roles:
             case _:
                 state.halt("UNKNOWN_MESSAGE", f"{type(body).__name__} from a primary")
 
-    def _recover(self, peer: str, body: m.Fetch | m.Fetched) -> None:
+    def _on_recovery_message(self, peer: str, body: m.Fetch | m.Fetched) -> None:
         if self.primary is not None or self.intake.is_active:
             return
         if isinstance(body, m.Fetch):
@@ -297,7 +341,7 @@ class Roles:
         else:
             self.takeover.recovery.on_fetched(peer, body)
 
-    def _lead(self, peer: str, body: m.Body) -> None:
+    def _on_follower_message(self, peer: str, body: m.Body) -> None:
         primary = self.primary
         if primary is None:
             return
@@ -313,7 +357,7 @@ class Roles:
             case m.Health():
                 self.health.on_report(peer, body)
             case m.TransferRefused():
-                self.requests.refused(peer, body.text)
+                self.requests.on_offer_refused(peer, body.text)
             case _:
                 self.state.halt("UNKNOWN_MESSAGE", f"{type(body).__name__} from a follower")
 
@@ -325,26 +369,36 @@ class Roles:
     def register_changed(self, value: RegisterValue) -> None:
         """Handle a newer register value: take over, keep leading, step down or follow."""
         state = self.state
-        old, state.register = state.register, value
-        if old.version and value.epoch - old.epoch >= PROMOTION_EPOCHS:  # a loss was accepted
-            state.committed_told = 0
-        state.committed_told = max(state.committed_told, value.committed)
-        settled = state.change.settle(value)
-        what, won = ("", False) if settled is None else (settled[0].what, settled[1])
-        is_outrun = what == "takeover" and value.epoch == state.epoch and not won
-        if value.primary == state.me.name and won and self.primary is None:
+        old = state.register
+        state.register = value
+        if old.version and value.epoch - old.epoch >= PROMOTION_EPOCHS:
+            # An operator accepted a loss, so earlier reports of commits no longer bind.
+            state.committed_reported = 0
+        state.committed_reported = max(state.committed_reported, value.committed)
+        own_change = None
+        has_won = False
+        settlement = state.change.settle(value)
+        if settlement is not None:
+            own_change, has_won = settlement
+        description = own_change.what if own_change is not None else ""
+        names_this_node = value.primary == state.me.name
+        # Another candidate won the very epoch that this node had proposed.
+        lost_takeover = description == "takeover" and value.epoch == state.epoch and not has_won
+        if names_this_node and has_won and self.primary is None:
             self.begin_to_lead()
         elif self.primary is not None and self.membership is not None:
-            if value.primary == state.me.name and (won or value.epoch == state.epoch):
-                self.membership.changed(old, what)
+            if names_this_node and (has_won or value.epoch == state.epoch):
+                self.membership.on_register_changed(old, description)
             else:
-                self._give_way(value)
-        elif value.epoch > state.epoch or (is_outrun and not state.primary):
-            self._give_way(value)
-        if settled is not None:
-            self.requests.settled(settled[0].new.version, won=won)
+                self._follow_register(value)
+        elif value.epoch > state.epoch or (lost_takeover and not state.primary):
+            self._follow_register(value)
+        if own_change is not None:
+            self.requests.on_change_settled(own_change.new.version, won=has_won)
 
-    def _give_way(self, value: RegisterValue) -> None:
+    def _follow_register(self, value: RegisterValue) -> None:
+        # A node leads only through a change that it proposed since its start (rule 3). Any other
+        # value that names it leaves the cluster without a primary.
         primary = value.primary if value.primary != self.state.me.name else ""
         self._follow(primary, value.epoch)
 
@@ -356,21 +410,21 @@ class Roles:
         state.alarm("NO_PRIMARY", "")
         state.clear_doubt()
         self.takeover.on_lead()
-        self.follower.leave()
+        self.follower.drop_sync()
         self.primary = Primary(state, self.health)
         self.primary.stream.snapshot = self.snapshot
         self.primary.stream.snapshot_gap = self.snapshot_gap
         self.membership = Membership(state, self.primary)
         self.role = self.role_now()
-        state.out.append(self.role)  # before anything that this leadership commits
-        self.membership.changed(state.register, "took over")
+        state.out.append(self.role)  # The shell must learn of the role before any commit.
+        self.membership.on_register_changed(state.register, "took over")
         self.primary.begin()
 
     def _stop_leading(self, successor: str) -> None:
         if self.primary is not None:
-            self.state.end_alarms_of_a_primary()
+            self.state.clear_primary_alarms()
             self.primary = None
             self.membership = None
             self.health.forget_peers()
-            self.follower.deposed()
-            self.requests.deposed(successor)
+            self.follower.on_deposed()
+            self.requests.on_deposed(successor)

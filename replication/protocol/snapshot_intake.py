@@ -1,7 +1,8 @@
-"""A follower that is far behind takes a snapshot instead of the entries.
+"""Snapshot download: a follower that is far behind gets a snapshot instead of entries.
 
-Pulls chunk after chunk, one in flight, so that memory stays bounded on both sides; then asks for
-installation. What the log holds beyond the common prefix is quarantined, as in any cut.
+The follower requests one chunk at a time, so that memory stays bounded on both sides, and then has
+its shell install the snapshot. Entries beyond the common prefix are quarantined, as in any
+truncation.
 """
 
 from __future__ import annotations
@@ -13,13 +14,13 @@ from replication.protocol.node_state import NodeState
 
 
 class SnapshotIntake:
-    """Downloads and installs one snapshot at a time."""
+    """Downloads the primary's snapshot to a follower, chunk by chunk, and has it installed."""
 
     def __init__(self, state: NodeState, follower: Follower) -> None:
         self._state = state
         self._follower = follower
         self._offer: SnapshotOffer | None = None
-        self._chunk = 0
+        self._next_chunk = 0
         self._asked_ns = 0
         self.is_installing = False
 
@@ -35,29 +36,31 @@ class SnapshotIntake:
             return
         tail = state.tail
         if (offer.told_index, offer.told_digest) != (tail.last_index, tail.last_digest):
-            self._follower.why_lost = "my log ends elsewhere by now"
+            self._follower.resync_reason = "my log ends elsewhere by now"
             return
-        known = self._follower.committed_known
+        committed = self._follower.committed_known
         # `common` is -1 if the logs could not be compared; otherwise they diverge after it.
-        if offer.common < known and (offer.common >= 0 or known > offer.log_index):
+        were_compared = offer.common >= 0
+        if offer.common < committed and (were_compared or committed > offer.log_index):
+            # `cut` halts the node, because it refuses to remove committed entries.
             self._follower.cut(max(offer.common, 0))
             return
-        self._follower.leave()  # nothing is appended until the snapshot is in place
+        self._follower.drop_sync()  # Nothing is appended until the snapshot is in place.
         self._offer = offer
-        self._chunk = 0
-        self._pull()
+        self._next_chunk = 0
+        self._request_chunk()
 
     def on_chunk(self, message: SnapshotChunk) -> None:
-        """Keep a chunk, pull the next, install after the last."""
+        """Store a chunk, then request the next one or, after the last, the installation."""
         offer = self._offer
         if offer is None or self.is_installing:
             return
-        if (message.sync_id, message.chunk) != (offer.sync_id, self._chunk):
+        if message.sync_id != offer.sync_id or message.chunk != self._next_chunk:
             return
         self._state.out.append(StoreChunk(offer.log_index, message.chunk, message.data))
-        self._chunk += 1
-        if self._chunk < offer.chunk_count:
-            self._pull()
+        self._next_chunk += 1
+        if self._next_chunk < offer.chunk_count:
+            self._request_chunk()
             return
         self.is_installing = True
         self._state.out.append(
@@ -87,13 +90,14 @@ class SnapshotIntake:
     def on_install_failed(self, why: str) -> None:
         """Request a new sync after a snapshot failed verification. The log is unchanged."""
         self.abandon()
-        self._follower.why_lost = f"the snapshot could not be installed: {why}"
+        self._follower.resync_reason = f"the snapshot could not be installed: {why}"
 
     def on_tick(self) -> None:
-        """A chunk that did not come is asked for again."""
-        waiting = self._offer is not None and not self.is_installing
-        if waiting and self._state.now_ns - self._asked_ns > 4 * self._state.timing.retry:
-            self._pull()
+        """Request a chunk again if it has not arrived in time."""
+        state = self._state
+        is_downloading = self._offer is not None and not self.is_installing
+        if is_downloading and state.now_ns - self._asked_ns > 4 * state.timing.retry:
+            self._request_chunk()
 
     def abandon(self) -> None:
         """Forget a snapshot that was begun; the stored chunks are overwritten by the next."""
@@ -105,10 +109,10 @@ class SnapshotIntake:
         if not self.is_installing:
             self.abandon()
 
-    def _pull(self) -> None:
+    def _request_chunk(self) -> None:
         offer = self._offer
         if offer is not None:
             state = self._state
             self._asked_ns = state.now_ns
-            pull = SnapshotPull(offer.sync_id, offer.log_index, self._chunk)
+            pull = SnapshotPull(offer.sync_id, offer.log_index, self._next_chunk)
             state.send(state.primary, pull)

@@ -17,16 +17,19 @@ from storage.errors import CorruptionError
 from storage.format import next_chain_digest
 
 TAIL_BYTES_MAX: Final = 16 * 1024 * 1024
-"""Flushed entries kept in memory for followers that are nearly level, bytes."""
+"""The most bytes of flushed entries that stay in memory, for followers that are close behind."""
 
 TAIL_ENTRIES_MAX: Final = 8_192
 
 SAMPLES: Final = 16
-"""Entries read to guess the size of many."""
+"""How many entries are read to estimate the size of a range."""
 
 
 class LogView(Protocol):
-    """The journal, for reading; the shell's one writer changes it only by our effects."""
+    """Read-only access to the log's journal on disk, for the replication state machine.
+
+    The shell's single writer changes the journal only as the state machine's effects direct.
+    """
 
     @property
     def first_index(self) -> int:
@@ -40,11 +43,14 @@ class LogView(Protocol):
         """Digest at an entry that is stored, or at the one before the first."""
 
     def read(self, index: int) -> bytes:
-        """An entry that is stored."""
+        """Read a stored entry."""
 
 
 class TailEntry(msgspec.Struct, frozen=True, gc=False):
-    """One recent entry; `total` is the sum of all bytes proposed or received up to it."""
+    """One recent log entry in memory, with its index and chain digest.
+
+    `total` is the sum of the bytes of all entries proposed or received up to this one.
+    """
 
     log_index: int
     digest: bytes
@@ -53,7 +59,7 @@ class TailEntry(msgspec.Struct, frozen=True, gc=False):
 
 
 class Tail:
-    """The log as this node has it, flushed or not.
+    """The end of a node's replicated log in memory: recent entries, digests, flushed index.
 
     Attributes:
         first_in_memory: oldest entry that `entries` can give; `last_index + 1` when none.
@@ -62,7 +68,7 @@ class Tail:
     def __init__(self, log: LogView) -> None:
         self._log = log
         self._recent: deque[TailEntry] = deque()
-        self._bytes = 0
+        self._recent_bytes = 0
         self.base_index = log.first_index - 1
         self.last_index = log.last_index
         self.first_in_memory = self.last_index + 1
@@ -70,47 +76,53 @@ class Tail:
         self.durable_index = log.last_index
         self.durable_digest = self.last_digest
         self.total_bytes = 0
-        self._cuts = 0  # truncations that the log's writer has still to perform
+        self._pending_cuts = 0  # truncations that the log's writer has still to perform
 
     def push(self, index: int, entry: bytes, digest: bytes | None = None) -> bytes:
-        """Take the next entry; returns its chain digest. Raises ValueError on a gap."""
+        """Append the next entry and return its chain digest. Raises ValueError on a gap."""
         if index != self.last_index + 1:
             raise ValueError(f"entry {index} where {self.last_index + 1} is next")
-        chained = next_chain_digest(self.last_digest, entry) if digest is None else digest
-        self.total_bytes += len(entry)
-        self._recent.append(TailEntry(index, chained, entry, self.total_bytes))
-        self._bytes += len(entry)
+        if digest is None:
+            digest = next_chain_digest(self.last_digest, entry)
+        size = len(entry)
+        self.total_bytes += size
+        self._recent.append(TailEntry(index, digest, entry, self.total_bytes))
+        self._recent_bytes += size
         self.last_index = index
-        self.last_digest = chained
-        self._shed()
-        return chained
+        self.last_digest = digest
+        self._evict()
+        return digest
 
     def extend(self, entries: list[bytes], digests: list[bytes]) -> None:
-        """Take the next entries, with their chain digests."""
+        """Append the next entries, whose chain digests are already known."""
         if not entries:
             return
+        # Every entry of the native path passes through here, so the loops run inside iterators.
         _, *totals = accumulate(map(len, entries), initial=self.total_bytes)
-        self._recent.extend(map(TailEntry, count(self.last_index + 1), digests, entries, totals))
-        self._bytes += totals[-1] - self.total_bytes
-        self.total_bytes, self.last_digest = totals[-1], digests[-1]
+        indexes = count(self.last_index + 1)
+        self._recent.extend(map(TailEntry, indexes, digests, entries, totals))
+        self._recent_bytes += totals[-1] - self.total_bytes
+        self.total_bytes = totals[-1]
+        self.last_digest = digests[-1]
         self.last_index += len(entries)
-        self._shed()
+        self._evict()
 
     @property
     def is_settled(self) -> bool:
         """Whether the disk has exactly this log."""
-        return self.durable_index == self.last_index and not self._cuts
+        return self.durable_index == self.last_index and not self._pending_cuts
 
     def flushed(self, index: int, digest: bytes) -> bool:
         """Advance the flushed index; False if the report is stale or a truncation is pending."""
         if (
-            self._cuts
+            self._pending_cuts
             or not self.durable_index < index <= self.last_index
             or self.digest(index) != digest
         ):
             return False
-        self.durable_index, self.durable_digest = index, digest
-        self._shed()
+        self.durable_index = index
+        self.durable_digest = digest
+        self._evict()
         return True
 
     def digest(self, index: int) -> bytes | None:
@@ -119,89 +131,101 @@ class Tail:
             return self.last_digest
         if not self.base_index <= index < self.last_index:
             return None
-        at = index - self.first_in_memory
-        if self._recent and at >= 0:
-            return self._recent[at].digest
-        if self._recent and at == -1 and index == self.durable_index:
+        position = index - self.first_in_memory
+        if self._recent and position >= 0:
+            return self._recent[position].digest
+        if self._recent and position == -1 and index == self.durable_index:
             return self.durable_digest
         try:
             return self._log.chain_digest(index)
-        except CorruptionError:  # the journal has noted it for repair
+        except CorruptionError:  # The journal has noted the entry for repair.
             return None
 
     def entries(self, first: int, last: int, bytes_max: int) -> list[TailEntry]:
         """Entries first..last from memory, at least one, in all at most `bytes_max` bytes."""
         start = first - self.first_in_memory
-        taken: list[TailEntry] = []
+        stop = min(start + last - first + 1, len(self._recent))
+        records: list[TailEntry] = []
         size = 0
-        for at in range(start, min(start + last - first + 1, len(self._recent))):
-            one = self._recent[at]  # index directly: iterating would walk the whole deque
-            size += len(one.entry)
-            if taken and size > bytes_max:
+        # The deque is indexed, because an iterator would walk it from its oldest entry.
+        for position in range(start, stop):
+            record = self._recent[position]
+            size += len(record.entry)
+            if records and size > bytes_max:
                 break
-            taken.append(one)
-        return taken
+            records.append(record)
+        return records
 
-    def bytes_about(self, first: int, last: int) -> int:
+    def estimate_bytes(self, first: int, last: int) -> int:
         """Estimate the size of the flushed entries first..last from at most SAMPLES reads."""
-        span = last - first + 1
-        if span <= 0:
+        entry_count = last - first + 1
+        if entry_count <= 0:
             return 0
-        samples = min(span, SAMPLES)
-        indexes = [first + span * number // samples for number in range(samples)]
+        sample_count = min(entry_count, SAMPLES)
+        indexes = [first + entry_count * number // sample_count for number in range(sample_count)]
         try:
-            return sum(len(self._log.read(index)) for index in indexes) * span // samples
-        except CorruptionError:  # as in `digest`
+            sampled_bytes = sum(len(self._log.read(index)) for index in indexes)
+        except CorruptionError:  # The journal has noted the entry for repair.
             return 0
+        return sampled_bytes * entry_count // sample_count
 
     def total_at(self, index: int) -> int | None:
         """Sum of bytes up to an entry; None when it is older than what is in memory."""
-        at = index - self.first_in_memory
         if index == self.last_index:
             return self.total_bytes
-        return self._recent[at].total if 0 <= at < len(self._recent) else None
+        position = index - self.first_in_memory
+        return self._recent[position].total if 0 <= position < len(self._recent) else None
 
     def cut(self, last_kept: int) -> None:
-        """Forget the entries above `last_kept`; the log's writer is to cut them (`was_cut`)."""
+        """Drop the entries above `last_kept`. `was_cut` follows once the disk is truncated too."""
         digest = self.digest(last_kept)
         if digest is None:
             raise ValueError(f"cannot cut after {last_kept}: the log does not have it")
         while self._recent and self._recent[-1].log_index > last_kept:
-            self._bytes -= len(self._recent.pop().entry)
-        self.last_index, self.last_digest = last_kept, digest
+            removed = self._recent.pop()
+            self._recent_bytes -= len(removed.entry)
+        self.last_index = last_kept
+        self.last_digest = digest
         self.first_in_memory = min(self.first_in_memory, last_kept + 1)
         if self.durable_index > last_kept:
-            self.durable_index, self.durable_digest = last_kept, digest
-        self._cuts += 1
+            self.durable_index = last_kept
+            self.durable_digest = digest
+        self._pending_cuts += 1
 
     def was_cut(self, last_kept: int) -> None:
         """Record a completed truncation, which implies that all earlier writes are flushed."""
-        self._cuts -= 1
+        self._pending_cuts -= 1
         digest = self.digest(last_kept)
-        if not self._cuts and digest is not None and last_kept > self.durable_index:
-            self.durable_index, self.durable_digest = last_kept, digest
+        if not self._pending_cuts and digest is not None and last_kept > self.durable_index:
+            self.durable_index = last_kept
+            self.durable_digest = digest
 
     def reset(self, index: int, digest: bytes) -> None:
-        """The log begins anew after a snapshot at `index`."""
+        """Restart the log after a snapshot at `index`."""
         self._recent.clear()
-        self._bytes = self._cuts = 0
-        self.base_index = self.last_index = self.durable_index = index
+        self._recent_bytes = 0
+        self._pending_cuts = 0
+        self.base_index = index
+        self.last_index = index
+        self.durable_index = index
         self.first_in_memory = index + 1
-        self.last_digest = self.durable_digest = digest
+        self.last_digest = digest
+        self.durable_digest = digest
 
     def release(self, before: int) -> None:
-        """The journal is about to delete the entries below `before`: they count as gone."""
+        """Treat the entries below `before` as pruned, since the journal is about to delete them."""
         self.base_index = max(self.base_index, before - 1)
 
     def prefix_dropped(self) -> None:
-        """The journal has deleted old entries: learn where it begins now."""
+        """Read where the journal begins, after it has deleted old entries."""
         self.base_index = max(self.base_index, self._log.first_index - 1)
 
-    def _shed(self) -> None:
+    def _evict(self) -> None:
         while (
             self._recent
-            and (self._bytes > TAIL_BYTES_MAX or len(self._recent) > TAIL_ENTRIES_MAX)
+            and (self._recent_bytes > TAIL_BYTES_MAX or len(self._recent) > TAIL_ENTRIES_MAX)
             and self._recent[0].log_index <= self.durable_index
         ):
-            self._bytes -= len(self._recent.popleft().entry)
+            evicted = self._recent.popleft()
+            self._recent_bytes -= len(evicted.entry)
             self.first_in_memory += 1

@@ -1,13 +1,13 @@
-"""Decide when an in-sync node takes over from the primary, and propose the change.
+"""Failover: decide when an in-sync node takes over from the primary, and propose it.
 
 - Rule 3: only a data node listed in sync with its current incarnation may try. It proposes a higher
   epoch with itself as primary and, except in a planned switch, as the only in-sync member.
 - Rule 4: it first promises, durably, to reject lower epochs.
 - Rule 13: a restarted promoted node leads once another node has answered it.
 - Rule 14: a node whose wall clock is wrong, or not yet compared, does not try.
-- Rule 18: a node that may lack committed entries completes its log first (`recovery.py`).
+- Rule 18: a node that may lack committed entries completes its log first (`log_recovery.py`).
 - A new register waits for all data nodes and gives leadership to the longest log, so an empty node
-  never overrides one with history. If logs diverge, nobody leads.
+  never overrides one with entries. If logs diverge, nobody leads.
 - After a promotion it also waits for the DR node, which may be leading through a local register
   that no voter sees. Only that node's log may initialize the register, unless `given_up` is set.
 
@@ -27,7 +27,7 @@ from replication.protocol.remote_copy import LOSS_EPOCHS
 
 
 class Takeover:
-    """Detects the primary's failure and attempts a takeover."""
+    """Failover on a standby: detects the primary's failure and proposes this node as primary."""
 
     def __init__(self, state: NodeState, follower: Follower) -> None:
         self._state = state
@@ -36,137 +36,174 @@ class Takeover:
         self._started_ns = state.now_ns
         self._link_down_ns: int | None = None
         self._stale_since_ns: int | None = None
-        self._is_new = True  # nobody has led since the start, as far as is known here
-        self._accepted = (0, 0)  # a planned switch: the epoch that offered it, and its deadline
-        self._forced_until_ns = 0
-        self._fence: dict[str, str] = {}
+        self._has_seen_no_primary = True  # since this process started
+        self._offer_epoch = 0  # the epoch in which this node last accepted a planned switch
+        self._offer_until_ns = 0  # when that switch times out
+        self._forced_until_ns = 0  # when an operator's request to take over times out
+        self._forced_fence: dict[
+            str, str
+        ] = {}  # the nodes that this request fences, with the reason
 
-    def heard(self) -> None:
+    def on_primary_heard(self) -> None:
         """Reset the failure timers after a message from a primary in an accepted epoch."""
         self._follower.heard_ns = self._state.now_ns
         self.recovery.stop()
-        self._is_new = False
+        self._has_seen_no_primary = False
         self._link_down_ns = None
         self._stale_since_ns = None
 
     def on_lead(self) -> None:
         """Record that this node has become primary. Its timers were about the former one."""
-        self._is_new = False
-        self._link_down_ns = self._stale_since_ns = None
+        self._has_seen_no_primary = False
+        self._link_down_ns = None
+        self._stale_since_ns = None
 
     def on_other_primary(self) -> None:
-        """A lost link to the former primary says nothing about this one."""
+        """Forget a broken link to the former primary, which says nothing about the new one."""
         self._link_down_ns = None
 
-    def heard_stale(self) -> None:
+    def on_stale_primary(self) -> None:
         """Note a primary in a stale epoch, and give it time to raise its epoch."""
         if self._stale_since_ns is None:
             self._stale_since_ns = self._state.now_ns
 
     def on_link_down(self, peer: str) -> None:
-        """Both ends see the loss of a link; the primary has no lease from now on."""
+        """Start the short timer for a broken link. The primary sees it too, and loses its lease."""
         if peer == self._state.primary:
             self._link_down_ns = self._state.now_ns
 
     def on_relinking(self) -> None:
-        """The primary may be connecting again, which a dead process cannot: wait a little longer.
+        """Delay a takeover while the primary may be reconnecting, which a dead process cannot.
 
         A takeover for its silence is not delayed.
         """
         state = self._state
         if self._link_down_ns is not None:
-            self._link_down_ns = max(self._link_down_ns, state.now_ns - state.timing.link_down // 2)
+            # At least half of the delay after a broken link is left again.
+            earliest_ns = state.now_ns - state.timing.link_down // 2
+            self._link_down_ns = max(self._link_down_ns, earliest_ns)
 
     def on_resume(self) -> None:
         """Restart the failure timers after this process itself was paused."""
         state = self._state
         self._follower.heard_ns = state.now_ns
-        self._follower.granted_ns = state.now_ns
-        self._link_down_ns = None if self._link_down_ns is None else state.now_ns
+        self._follower.lease_granted_ns = state.now_ns
+        if self._link_down_ns is not None:
+            self._link_down_ns = state.now_ns
 
     def force(self, fence: dict[str, str]) -> None:
-        """An operator wants this node to take over, and others fenced, while the request lasts."""
+        """Take over and fence the given nodes at an operator's request, until that times out."""
         self._forced_until_ns = self._state.now_ns + self._state.timing.request
-        self._fence = fence
+        self._forced_fence = fence
 
     def on_tick(self) -> None:
         """Update the NO_PRIMARY alarm, and attempt a takeover if one is due."""
         state = self._state
-        link = state.links.get(state.primary)
-        if link is not None and link.hello is None:
+        primary_link = state.links.get(state.primary)
+        if primary_link is not None and primary_link.hello is None:
             self.on_relinking()
-        is_forced = state.now_ns <= self._forced_until_ns and state.register.primary in self._fence
         if state.me.kind == DATA:
-            is_long = state.now_ns - max(self._follower.heard_ns, self._started_ns) > PATIENCE
-            state.alarm("NO_PRIMARY", why_nobody_leads(state, self.recovery) if is_long else "")
+            self._update_alarm()
         if not state.register_known or not state.register_healthy or not state.may_lead:
             return
         if state.change.pending is not None or state.is_clock_wrong or state.is_clock_unchecked:
             return
         if state.primary and state.register.epoch < state.epoch:
-            return  # our register value does not show the current primary yet
+            return  # Our register value does not show the current primary yet, so we would lose.
         if state.register.version == 0:
-            self._begin_register()
+            self._initialize_register()
         elif self.recovery.applies:
             self._recover()
-        elif self._is_complete and self._is_still_offered:
-            self._try(dict(state.register.in_sync), {})
-        elif (
-            self._is_complete
-            and self._is_agreed
-            and (is_forced or state.now_ns >= self._due_ns() or state.chance("hasty takeover"))
-        ):
+        elif self._has_complete_log and self._is_still_offered:
+            self._propose_takeover(dict(state.register.in_sync), {})
+        elif self._has_complete_log and self._has_peer_consent:
+            self._take_over_if_due()
+
+    def _update_alarm(self) -> None:
+        state = self._state
+        silent_ns = state.now_ns - max(self._follower.heard_ns, self._started_ns)
+        text = why_nobody_leads(state, self.recovery) if silent_ns > PATIENCE else ""
+        state.alarm("NO_PRIMARY", text)
+
+    def _take_over_if_due(self) -> None:
+        """Take over alone, if the primary has timed out or an operator fences it."""
+        state = self._state
+        is_forced = (
+            state.now_ns <= self._forced_until_ns and state.register.primary in self._forced_fence
+        )
+        if is_forced or state.now_ns >= self._due_ns() or state.chance("hasty takeover"):
             self._forced_until_ns = 0
-            self._try({state.me.name: state.me.incarnation}, self._fence if is_forced else {})
+            fence = self._forced_fence if is_forced else {}
+            self._propose_takeover({state.me.name: state.me.incarnation}, fence)
 
     def on_offer(self, offer: TransferOffer) -> None:
-        """A primary wants to hand over: take over if nothing is missing."""
+        """Accept the primary's offer of the lead by proposing a takeover, or refuse it."""
         state = self._state
-        tail = state.tail
-        level = (offer.last_index, offer.last_digest) == (tail.last_index, tail.last_digest)
-        flushed = not offer.keeps_me or tail.durable_index == tail.last_index
-        if not state.register_healthy or state.change.pending is not None:
-            why = "the register does not answer here"
-        elif not self._is_complete or not state.may_lead:
-            why = "this node is not in sync, or fenced"
-        elif state.is_clock_wrong:
-            why = "the clock here differs from the other voters'"
-        elif state.is_clock_unchecked:
-            why = "the clock here has not been compared with the other voters' yet"
-        elif not level or not flushed:
-            why = f"the log here is flushed to {tail.durable_index}, not {offer.last_index}"
+        refusal = self._why_refuse(offer)
+        if refusal:
+            state.send(state.primary, TransferRefused(refusal))
+            return
+        if offer.keeps_me:
+            in_sync = dict(state.register.in_sync)
+            self._offer_epoch = state.epoch
+            self._offer_until_ns = state.now_ns + state.timing.transfer
         else:
             in_sync = {state.me.name: state.me.incarnation}
-            if offer.keeps_me:
-                in_sync = dict(state.register.in_sync)
-                self._accepted = state.epoch, state.now_ns + state.timing.transfer
-            self._try(in_sync, {})
-            return
-        state.send(state.primary, TransferRefused(why))
+        self._propose_takeover(in_sync, {})
 
-    # An offer can overtake the news of the primary's last change, against which the takeover loses.
+    def _why_refuse(self, offer: TransferOffer) -> str:
+        state = self._state
+        tail = state.tail
+        if not state.register_healthy or state.change.pending is not None:
+            return "the register does not answer here"
+        if not self._has_complete_log or not state.may_lead:
+            return "this node is not in sync, or fenced"
+        if state.is_clock_wrong:
+            return "the clock here differs from the other voters'"
+        if state.is_clock_unchecked:
+            return "the clock here has not been compared with the other voters' yet"
+        has_same_log = offer.last_index == tail.last_index and offer.last_digest == tail.last_digest
+        awaits_flush = offer.keeps_me and tail.durable_index != tail.last_index
+        if not has_same_log or awaits_flush:
+            return f"the log here is flushed to {tail.durable_index}, not {offer.last_index}"
+        return ""
+
     @property
     def _is_still_offered(self) -> bool:
-        state, (epoch, until_ns) = self._state, self._accepted
-        return not state.primary and state.register.epoch == epoch and state.now_ns < until_ns
+        """Whether to retry the takeover of a planned switch.
+
+        The offer can arrive before the news of the primary's last register change. The first
+        attempt then loses against that change.
+        """
+        state = self._state
+        return (
+            not state.primary
+            and state.register.epoch == self._offer_epoch
+            and state.now_ns < self._offer_until_ns
+        )
 
     def _recover(self) -> None:
-        state, recovery = self._state, self.recovery
+        """Complete this log from the peers, and take over once that is done (rule 18)."""
+        state = self._state
+        recovery = self.recovery
         if state.now_ns >= self._due_ns() or state.chance("hasty takeover"):
             recovery.on_tick()
-            if self._is_agreed and not recovery.obstacle():
-                self._try({state.me.name: state.me.incarnation}, {}, recovery.promised)
+            if self._has_peer_consent and not recovery.obstacle():
+                self._propose_takeover({state.me.name: state.me.incarnation}, {}, recovery.promised)
 
     # A restored directory keeps its incarnation, so being listed in sync is not enough.
     @property
-    def _is_complete(self) -> bool:
+    def _has_complete_log(self) -> bool:
         state = self._state
         return state.is_in_sync and not state.lacks_committed and state.doubt is None
 
-    # A promoted node's local register cannot show whether the others continued without it. A peer
-    # that answers has not. It leads alone only while its single-copy permission stands.
     @property
-    def _is_agreed(self) -> bool:
+    def _has_peer_consent(self) -> bool:
+        """Whether a promoted node has the answers that it needs to lead again (rule 13).
+
+        Its local register cannot show whether the others continued without it, but a peer that
+        answers has not. Without any answer, it leads only while its single-copy permission stands.
+        """
         state = self._state
         if not state.is_promoted:
             return True
@@ -174,85 +211,105 @@ class Takeover:
         answers = [link is not None and link.is_answered for link in links]
         if all(answers):
             return True
-        is_patient = state.now_ns - self._started_ns >= state.timing.boot_grace
-        return is_patient and (any(answers) or state.register.single_copy_accepted)
+        has_waited = state.now_ns - self._started_ns >= state.timing.boot_grace
+        return has_waited and (any(answers) or state.register.single_copy_accepted)
 
-    def _try(self, in_sync: dict[str, int], fence: dict[str, str], above: int = 0) -> None:
+    def _propose_takeover(
+        self, in_sync: dict[str, int], fence: dict[str, str], peer_promised: int = 0
+    ) -> None:
+        """Promise a new epoch (rule 4), then propose this node as its primary (rule 3)."""
         state = self._state
-        epoch = max(state.register.epoch, state.promised, above) + 1
-        if accepts_loss := self.recovery.accepts_loss:
-            epoch += LOSS_EPOCHS  # which starts a new history
-        in_sync = {name: inc for name, inc in in_sync.items() if name not in fence}
+        epoch = max(state.register.epoch, state.promised, peer_promised) + 1
+        accepts_loss = self.recovery.accepts_loss
+        if accepts_loss:
+            epoch += LOSS_EPOCHS  # The jump marks the start of a new history.
+        members = {name: incarnation for name, incarnation in in_sync.items() if name not in fence}
         state.promise(epoch)
-        self._follower.leave()
+        self._follower.drop_sync()
         self.recovery.stop()
-        state.primary, state.epoch = "", epoch
-        fields: dict[str, object] = {"epoch": epoch, "primary": state.me.name, "in_sync": in_sync}
+        state.primary = ""
+        state.epoch = epoch
+        fields: dict[str, object] = {"epoch": epoch, "primary": state.me.name, "in_sync": members}
         if state.register.version == 0:
             fields["on_single_copy"] = state.plan.on_single_copy
         if accepts_loss:
             fields["committed"] = state.committed
         if fence:
             fields["fenced"] = {**state.register.fenced, **fence}
-        state.boots_at_takeover = {n: k.hello.boot_id for n, k in state.links.items() if k.hello}
+        state.boots_at_takeover = {
+            name: link.hello.boot_id for name, link in state.links.items() if link.hello
+        }
         state.propose("takeover", **fields)
 
-    # The earliest time at which this node may attempt a takeover.
     def _due_ns(self) -> int:
+        """The earliest time at which this node may attempt a takeover (rule 10)."""
         state = self._state
         timing = state.timing
-        if self._is_new:
-            is_first = self._is_first()
-            if is_first:
+        if self._has_seen_no_primary:
+            has_longest_log = self._has_longest_log()
+            if has_longest_log:
                 return self._started_ns
-            if is_first is None and state.register.primary == state.me.name:
+            if has_longest_log is None and state.register.primary == state.me.name:
                 return self._started_ns + timing.boot_grace
-        rank = 1 + state.plan.rank(state.me.name)
-        due = self._follower.heard_ns + timing.suspect
-        due = max(due, self._follower.granted_ns + timing.grace)
+        suspected_ns = self._follower.heard_ns + timing.suspect
+        lease_over_ns = self._follower.lease_granted_ns + timing.grace
+        due_ns = max(suspected_ns, lease_over_ns)
         if self._link_down_ns is not None:
-            due = min(due, self._link_down_ns + timing.link_down)
+            # A primary loses its lease with the link, so there is none to wait for.
+            due_ns = min(due_ns, self._link_down_ns + timing.link_down)
         if self._stale_since_ns is not None:
-            due = max(due, self._stale_since_ns + 4 * timing.retry)
-        if self._is_new:
-            due = max(due, self._started_ns + timing.boot_grace)
-        return due + rank * timing.stagger
+            # A primary in a stale epoch gets time to raise it.
+            due_ns = max(due_ns, self._stale_since_ns + 4 * timing.retry)
+        if self._has_seen_no_primary:
+            due_ns = max(due_ns, self._started_ns + timing.boot_grace)
+        position = 1 + state.plan.rank(state.me.name)
+        return due_ns + position * timing.stagger
 
-    # After a full restart: whether this node has the longest in-sync log, with ties going to the
-    # last primary; None until all have reported. The last primary's disk may have lost flushed
-    # entries.
-    def _is_first(self) -> bool | None:
+    def _has_longest_log(self) -> bool | None:
+        """Whether this node has the longest in-sync log; None until all members have reported.
+
+        After a full restart, the last primary's disk may have lost flushed entries. So that node
+        only wins a tie.
+        """
         state = self._state
-        mine = (state.tail.last_index, state.register.primary == state.me.name)
-        is_first = True
+        last_primary = state.register.primary
+        own_rank = (state.tail.last_index, last_primary == state.me.name)
+        is_longest = True
         for name in state.register.in_sync:
             if name == state.me.name:
                 continue
             link = state.links.get(name)
             if link is None or link.hello is None or link.hello.is_primary:
                 return None
-            if state.plan.kind(name) == DATA:  # a spare says what is committed, and cannot lead
-                is_first &= (link.hello.last_index, state.register.primary == name) < mine
-        return is_first
+            peer_rank = (link.hello.last_index, last_primary == name)
+            # A spare cannot lead. It is awaited only because it reports what is committed.
+            if state.plan.kind(name) == DATA and peer_rank >= own_rank:
+                is_longest = False
+        return is_longest
 
-    def _begin_register(self) -> None:
+    def _initialize_register(self) -> None:
+        """Become the first primary of a new register, if this node has the longest log."""
         state = self._state
-        if not state.may_begin:
+        if not state.may_initialize_register:
             return
-        mine = (state.tail.last_index, -state.plan.rank(state.me.name))
-        promised = 0  # highest of any peer: a primary under the lost register may have used it
-        for name in state.heard_first():
+        # Of two equally long logs, the node that comes first in the node list wins.
+        own_rank = (state.tail.last_index, -state.plan.rank(state.me.name))
+        # A primary under a lost register may have used any epoch that a peer has promised.
+        peer_promised = 0
+        for name in state.required_peers():
             link = state.links.get(name)
             if link is None or link.hello is None or link.hello.kind == PROMOTED:
                 return
-            if (link.hello.last_index, -state.plan.rank(name)) > mine:
+            peer_rank = (link.hello.last_index, -state.plan.rank(name))
+            if peer_rank > own_rank:
                 return
-            if state.parts_from(link.hello):
-                return  # the shorter log may be the committed one; an operator decides
-            promised = max(promised, link.hello.promised)
+            if state.diverges_from(link.hello):
+                return  # The shorter log may be the committed one, so an operator decides.
+            peer_promised = max(peer_promised, link.hello.promised)
         recovery = self.recovery
         recovery.on_tick()
         if recovery.lacks_commits_of_dr:
             return
-        if all(map(recovery.has_heard, state.heard_first())) and not recovery.knows_of_a_loss:
-            self._try({state.me.name: state.me.incarnation}, {}, promised)
+        has_heard_all = all(map(recovery.has_heard, state.required_peers()))
+        if has_heard_all and not recovery.knows_of_a_loss:
+            self._propose_takeover({state.me.name: state.me.incarnation}, {}, peer_promised)

@@ -13,7 +13,7 @@ NS_PER_S: Final = 1_000 * MS
 
 
 class Timing(msgspec.Struct, frozen=True):
-    """Protocol intervals and timeouts, in nanoseconds.
+    """The replication protocol's intervals and timeouts, in nanoseconds.
 
     Attributes:
         heartbeat: interval between the primary's heartbeats.

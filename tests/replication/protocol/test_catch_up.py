@@ -92,9 +92,9 @@ def test_the_bytes_of_many_entries_are_guessed_from_a_few() -> None:
     journal = MemoryJournal()
     journal.append([(index, bytes(100 + index % 3)) for index in range(1, 1_001)])
     tail = Tail(journal)
-    assert tail.bytes_about(1, 1_000) == pytest.approx(101_000, rel=0.02)
-    assert tail.bytes_about(5, 5) == 102
-    assert tail.bytes_about(6, 5) == 0
+    assert tail.estimate_bytes(1, 1_000) == pytest.approx(101_000, rel=0.02)
+    assert tail.estimate_bytes(5, 5) == 102
+    assert tail.estimate_bytes(6, 5) == 0
 
 
 def test_a_snapshot_that_does_not_verify_is_asked_for_again() -> None:

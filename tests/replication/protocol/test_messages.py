@@ -75,9 +75,9 @@ def test_a_change_of_unknown_outcome_is_retried_until_the_register_shows_it() ->
     old = RegisterValue("c1", version=4)
     first = change.propose(old, 0, "shrink", in_sync={"a": 1})
     assert (first.expected_version, first.new.version) == (4, 5)
-    assert change.again(10, 100) is None
-    change.outcome(first.token, is_unknown=True)
-    second = change.again(150, 100)
+    assert change.retry_if_due(10, 100) is None
+    change.record_outcome(first.token, is_unknown=True)
+    second = change.retry_if_due(150, 100)
     assert second is not None
     assert (second.expected_version, second.new) == (4, first.new)
     assert change.settle(old) is None
