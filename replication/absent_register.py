@@ -8,7 +8,7 @@ from replication.register import RegisterError, RegisterStatus, RegisterValue
 
 
 class AbsentRegister:
-    """A `ConsensusRegister` that always holds its initial value."""
+    """The `ConsensusRegister` of a node without a vote: it keeps its initial value for ever."""
 
     def __init__(self, initial: RegisterValue) -> None:
         self._initial = initial
@@ -18,7 +18,7 @@ class AbsentRegister:
         return self._initial
 
     def compare_and_set(self, expected_version: int, new: RegisterValue) -> bool:
-        """Refused. Raises RegisterError."""
+        """Always raise RegisterError."""
         raise RegisterError("this node has no vote in the register")
 
     def watch(self, on_change: Callable[[RegisterValue], None]) -> None:

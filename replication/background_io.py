@@ -23,7 +23,7 @@ Step = Callable[[Callable[[int], Effects]], None]
 
 
 class Errands:
-    """Performs a replica's blocking reads and register calls on two background threads.
+    """Runs the replica's blocking journal reads and register calls on two background threads.
 
     Args:
         replica: the state machine; called only through `step`.

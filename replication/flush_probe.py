@@ -25,7 +25,7 @@ SCHEDULER_FILE: Final = Path("/proc/thread-self/schedstat")
 
 
 class FlushTimes:
-    """The flushes of about the last two seconds.
+    """The disk probe's flush latencies of about the last two seconds.
 
     Attributes:
         summary: their minimum and median in ns; zeros until there are enough.
@@ -46,7 +46,9 @@ class FlushTimes:
 
 
 class FlushProbe:
-    """Flushes one block of an unnamed file in `directory`, on its own thread.
+    """Measures the flush latency of the log's disk with a periodic test write.
+
+    It flushes one block of an unnamed file in `directory`, on its own thread.
 
     Attributes:
         problem: why the last probe failed, or "".

@@ -17,7 +17,9 @@ KEPT: Final = 4_096
 
 
 class Freshness:
-    """Timestamps the primary's commit indexes until this node reaches them.
+    """Tracks how stale a follower's reads are, from the primary's reported commit indexes.
+
+    It timestamps each of those indexes until this node reaches it.
 
     While this node leads itself, `since_ns` is set from outside.
     """

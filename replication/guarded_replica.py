@@ -29,7 +29,10 @@ Effects = list[fx.Effect]
 
 
 class GuardedReplica(PublishedLog):
-    """A thread-safe wrapper of one node's `Replica`. See `Replicator` for the arguments."""
+    """Runs a node's replication state machine under a lock, and performs its effects.
+
+    Thread-safe. `Replicator` documents the arguments.
+    """
 
     def __init__(
         self,

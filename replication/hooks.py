@@ -10,7 +10,7 @@ from replication.register import ConsensusRegister, RegisterValue
 
 
 class ReplicationHalt(Exception):
-    """The protocol stops this node (fail-stop); the text says why and what to do."""
+    """The replication protocol stops this node (fail-stop); the text says why and what to do."""
 
     def __init__(self, code: str, text: str) -> None:
         super().__init__(f"{code}: {text}")
@@ -18,11 +18,13 @@ class ReplicationHalt(Exception):
 
 
 class LinkRefused(FrameError):
-    """Ends the link whose frame is being handled, as an unreadable frame does."""
+    """A peer's replication frame was malformed or refused, so its link is closed."""
 
 
 class Hooks(NamedTuple):
-    """Callbacks into the node. They run on any thread; only `install` may block for long.
+    """The callbacks through which log replication stores state in its node and raises alarms.
+
+    They run on any thread, and only `install` may block for long.
 
     Attributes:
         promise: store the promised epoch; durable on return.

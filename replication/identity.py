@@ -28,7 +28,7 @@ SCHEMA_VERSION: Final = 2
 
 
 class Identity(msgspec.Struct, frozen=True):
-    """This node.
+    """A node's identity in its cluster: name, kind, data directory, process and versions.
 
     Attributes:
         cluster_id: identity of the cluster, made once.
@@ -64,7 +64,7 @@ class Identity(msgspec.Struct, frozen=True):
 
 
 class PeerPlan(msgspec.Struct, frozen=True):
-    """Another node as the configuration has it."""
+    """One entry of the cluster's configured node list: name, kind and instance number."""
 
     name: str
     kind: str
@@ -72,7 +72,7 @@ class PeerPlan(msgspec.Struct, frozen=True):
 
 
 class ClusterPlan(msgspec.Struct, frozen=True):
-    """All nodes, this one included, in the same order on every node.
+    """The cluster's configured node list, with this node, in the same order on every node.
 
     Attributes:
         nodes: name and kind; the order breaks ties between candidates.

@@ -20,7 +20,9 @@ _FOR_EVER_NS = (1 << 64) - 1
 
 
 class LocalLog:
-    """A single node's log. The node is primary until `stop`.
+    """The log of a single node without replication: an entry commits once it is flushed.
+
+    The node is primary until `stop`.
 
     Args:
         journal: of this node.
@@ -44,7 +46,7 @@ class LocalLog:
 
     @property
     def committed_index(self) -> int:
-        """The newest entry."""
+        """The newest entry, since every flushed entry is committed."""
         return self._journal.last_index
 
     @property
@@ -148,7 +150,6 @@ class LocalLog:
             journal.delete_prefix(before)
 
     def read(self, index: int) -> bytes:
-        """One entry."""
         return self._journal.read(index)
 
     def scan(self, start: int, stop: int | None = None) -> Iterator[tuple[int, bytes]]:

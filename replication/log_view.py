@@ -15,7 +15,7 @@ STOPPED: Final = "stopped"
 
 
 class LogView(NamedTuple):
-    """A node's role, its epoch and the primary's name ("" = unknown).
+    """A node's replication role, its epoch and the primary's name ("" = unknown).
 
     `since` is the epoch in which a primary took over. The epoch can rise within one leadership,
     when a follower has promised a higher one.
@@ -28,7 +28,7 @@ class LogView(NamedTuple):
 
 
 class EntryJournal(Protocol):
-    """The durable entries of one node. One writer at a time; any thread may read."""
+    """Interface of a node's durable log storage. One writer at a time; any thread may read."""
 
     @property
     def first_index(self) -> int:

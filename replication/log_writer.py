@@ -26,7 +26,9 @@ Work = Append | Callable[[], None]
 
 
 class LogWriter:
-    """Runs queued log writes in order.
+    """The thread that writes a follower's log: appends, truncations and snapshot installs.
+
+    It runs the queued writes in order.
 
     Args:
         journal: of this node.

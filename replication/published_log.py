@@ -24,7 +24,7 @@ APPLY_AFTER_NS: Final = 100_000_000
 
 
 class PublishedLog:
-    """This node's role, commit index and lease, readable without a lock.
+    """A node's replication role, commit index and lease, readable without a lock.
 
     Attributes:
         view: role, epoch and primary.

@@ -17,19 +17,25 @@ REGISTER_KEY = "register"
 
 
 class RegisterError(Exception):
-    """The stored value is not a register value, or belongs to another cluster."""
+    """Base class of the consensus register's errors.
+
+    It is raised itself if, for example, the stored value is unreadable or of another cluster.
+    """
 
 
 class RegisterUnavailable(RegisterError):
-    """No leader with a majority answered in time; nothing was asked of the register."""
+    """No register leader with a majority answered in time; no change was attempted."""
 
 
 class OutcomeUnknown(RegisterError):
-    """The change may have been made, may still be made, or may never be: read again."""
+    """A change of the consensus register timed out, and may or may not take effect.
+
+    Only a later read shows the outcome.
+    """
 
 
 class CasOutcome(enum.Enum):
-    """The outcome of a compare-and-set. After UNKNOWN it may or may not take effect."""
+    """The outcome of a compare-and-set on the register. After UNKNOWN it may still take effect."""
 
     WON = "won"
     LOST = "lost"
@@ -37,7 +43,7 @@ class CasOutcome(enum.Enum):
 
 
 class RegisterValue(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What the cluster agrees on.
+    """The value of the consensus register: the cluster's primary, epoch and in-sync set.
 
     Attributes:
         cluster_id: identity of the cluster, made once.
@@ -68,7 +74,7 @@ class RegisterValue(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class RegisterStatus(msgspec.Struct, frozen=True):
-    """The register's health as one node sees it.
+    """The health of the consensus register, as one node sees it.
 
     Attributes:
         healthy: this node hears a leader that has a majority, or is one.
@@ -88,7 +94,10 @@ class RegisterStatus(msgspec.Struct, frozen=True):
 
 
 class ConsensusRegister(Protocol):
-    """The port that the node uses; every implementation is linearizable."""
+    """Interface of the compare-and-set register that names the primary and the in-sync set.
+
+    Every implementation is linearizable.
+    """
 
     def read(self) -> RegisterValue:
         """The newest committed value this node knows."""
@@ -111,7 +120,7 @@ class ConsensusRegister(Protocol):
 
 
 class MetaStore(Protocol):
-    """A durable key-value store for small values."""
+    """Interface of the durable key-value store in which a node keeps a local register."""
 
     def get(self, key: str) -> bytes | None:
         """The value, its CRC checked, or None."""
@@ -121,7 +130,7 @@ class MetaStore(Protocol):
 
 
 class SingleRegister:
-    """A register of one voter: this node's meta store. One thread."""
+    """A `ConsensusRegister` with one voter, kept in this node's meta store. Single-threaded."""
 
     def __init__(self, meta: MetaStore, node_name: str, cluster_id: str) -> None:
         self._meta = meta
@@ -136,7 +145,6 @@ class SingleRegister:
             )
 
     def read(self) -> RegisterValue:
-        """The value."""
         return self._value
 
     def compare_and_set(self, expected_version: int, new: RegisterValue) -> bool:

@@ -8,7 +8,10 @@ from replication.protocol.log_stream import SnapshotFacts
 
 
 class SnapshotPort(Protocol):
-    """Snapshots of one node. Threads of the replicator; each method is atomic."""
+    """Interface through which replication reads, receives and installs a node's snapshots.
+
+    It is called on the replicator's threads, and each method is atomic.
+    """
 
     def newest(self) -> SnapshotFacts | None:
         """The newest valid snapshot that can be sent to a follower."""

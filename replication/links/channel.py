@@ -1,12 +1,12 @@
-"""One connection of a link: a socket, TLS over memory buffers, a bounded queue to the peer.
+"""The connection of a replication link: a socket, TLS and a bounded send queue.
 
-Everything about one connected socket. It knows no peers, purposes or reconnects.
+This module handles one connected socket, and knows nothing of peers, purposes or reconnects.
 
-Threads: one reader calls `receive`, any thread calls `send`, the connection's own writer thread
-drains what the kernel did not take at once. An SSL object may not be used by two threads at a
-time, so `_lock` guards it together with the order of ciphertext; no blocking call is made under
-it. A frame that fits is encrypted and handed to the kernel on the caller's thread, which saves
-the wake-up of another one.
+Threads: one reader calls `receive`, any thread calls `send`, and the connection's own writer thread
+drains what the kernel did not take at once. An SSL object may not be used by two threads at a time,
+so `_lock` guards it together with the order of ciphertext; no blocking call is made under it. A
+frame that fits is encrypted and handed to the kernel on the caller's thread, which saves waking
+another one.
 """
 
 from __future__ import annotations
@@ -37,11 +37,14 @@ _DONT_WAIT: Final = int(socket.MSG_DONTWAIT)
 
 
 class ChannelClosed(Exception):
-    """The connection ended; the text says why."""
+    """The connection of a link between two nodes has ended; the text says why."""
 
 
 class Channel:
-    """A connected socket that carries bytes, encrypted unless `identity` is None."""
+    """One TCP connection between two nodes, with TLS in Python and a bounded send queue.
+
+    It is not encrypted if `identity` is None.
+    """
 
     wire: None = None  # the native loop cannot share it
 
@@ -74,7 +77,6 @@ class Channel:
         self.sent_ns = self.received_ns = time.monotonic_ns()
 
     def fileno(self) -> int:
-        """The socket's descriptor."""
         return self._sock.fileno()
 
     def handshake(self, seconds: float) -> frozenset[str]:

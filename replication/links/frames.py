@@ -46,11 +46,11 @@ _CRC_OF_KIND: Final = [crc32c(bytes((kind,))) for kind in range(256)]
 
 
 class FrameError(Exception):
-    """Received bytes violate the framing protocol; the connection must be closed."""
+    """Bytes received on a replication link violate its framing, so it must be closed."""
 
 
 class Hello(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The dialer's first frame, which names both ends and the link's purpose.
+    """The dialer's first frame on a replication link, naming both nodes and the link's purpose.
 
     Attributes:
         protocol: LINK_PROTOCOL.
@@ -70,14 +70,14 @@ class Hello(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Welcome(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The acceptor's answer."""
+    """The frame with which the accepting node admits a replication link's connection."""
 
     node: str
     boot: int
 
 
 class Refusal(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The acceptor's reason for refusing a connection."""
+    """The frame with which the accepting node refuses a replication link's connection."""
 
     why: str
 
@@ -88,7 +88,6 @@ def cluster_hash(cluster_id: str) -> bytes:
 
 
 def pack_frame(kind: int, body: bytes) -> bytes:
-    """Build a frame."""
     return _HEAD.pack(len(body) + 1, crc32c_extend(_CRC_OF_KIND[kind], body), kind) + body
 
 
@@ -122,7 +121,10 @@ def unpack_refusal(body: bytes) -> Refusal:
 
 
 class FrameReader:
-    """Cuts a byte stream into frames. One thread; holds at most one frame and one read."""
+    """Splits a replication link's byte stream into frames, and checks their size and CRC.
+
+    Single-threaded. It holds at most one frame and one read.
+    """
 
     def __init__(self, frame_bytes_max: int) -> None:
         self._data = b""

@@ -34,7 +34,7 @@ CLOCK_PERIOD_S = 0.001
 
 
 class MemoryLinks:
-    """The links of one node for one purpose; made by `MemoryNetwork.links`. Fulfils `Links`."""
+    """One node's simulated `Links` for one purpose, for tests. `MemoryNetwork.links` makes it."""
 
     def __init__(
         self, network: MemoryNetwork, node: str, purpose: str, peers: Iterable[str]
@@ -65,7 +65,7 @@ class MemoryLinks:
 
 
 class _Connection:
-    """One live connection of a pair: frames under way in both directions."""
+    """A simulated connection between two nodes, with the frames in flight in both directions."""
 
     def __init__(self, ends: Mapping[str, MemoryLinks], generations: Mapping[str, int]) -> None:
         self.ends = ends
@@ -78,7 +78,7 @@ class _Connection:
 
 
 class MemoryNetwork:
-    """A simulated network with seeded delays, partitions and connection breaks."""
+    """A simulated network between cluster nodes, with seeded delays, partitions and breaks."""
 
     def __init__(
         self,

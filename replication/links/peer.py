@@ -29,11 +29,11 @@ PING_FRAME: Final = pack_frame(PING, b"")
 
 
 class Busy(Exception):
-    """The link cannot accept a new connection; the message gives the reason."""
+    """A replication link cannot accept a new connection now; the message gives the reason."""
 
 
 class PeerLink:
-    """The link to one peer for one purpose. Thread-safe."""
+    """The replication link to one peer for one purpose, across reconnects. Thread-safe."""
 
     def __init__(
         self, peer: str, endpoint: str, frame_bytes_max: int, *, silence_ns: int, dials: bool

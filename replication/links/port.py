@@ -1,4 +1,6 @@
-"""Links: frames between named nodes, in order, at most one live connection per peer and purpose.
+"""The interface of replication links, which carry ordered frames between named nodes.
+
+There is at most one live connection per peer and purpose.
 
 The port that replication speaks through, and what a link tells of itself. The sockets are in
 `tls.py`, the in-memory twin for tests in `memory.py`.
@@ -29,11 +31,11 @@ QUEUE_BYTES_MAX: Final = 64 * 1024 * 1024
 
 
 class LinkError(Exception):
-    """The links cannot be built as configured; the text says what to change."""
+    """The links between nodes cannot be set up as configured; the text says what to change."""
 
 
 class LinkState(msgspec.Struct, frozen=True):
-    """One peer's link as the node sees it.
+    """The connection status and byte counters of the replication link to one peer.
 
     Attributes:
         connected: frames flow.
@@ -57,7 +59,7 @@ class LinkState(msgspec.Struct, frozen=True):
 
 
 class LinkHandler(Protocol):
-    """Link callbacks. They run on link threads."""
+    """Callbacks for a replication link's connects, frames and disconnects, on link threads."""
 
     def on_up(self, peer: str, generation: int) -> None:
         """A connection to `peer` lives; `send` works from now on."""
@@ -70,7 +72,10 @@ class LinkHandler(Protocol):
 
 
 class Links(Protocol):
-    """Links of one purpose to a fixed set of peers. Thread-safe."""
+    """Interface for sending frames to a fixed set of cluster nodes, for one purpose.
+
+    Thread-safe.
+    """
 
     def send(self, peer: str, frame: bytes) -> bool:
         """Hand a frame over; never blocks.

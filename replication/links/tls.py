@@ -78,12 +78,12 @@ Address = tuple[str, int]
 
 
 class Refused(Exception):
-    """A greeting was rejected. An acceptor sends the message to the dialer."""
+    """The greeting of a replication link was rejected. An acceptor sends the text to the dialer."""
 
 
 @dataclass(frozen=True, slots=True)
 class LinkSettings:
-    """Configuration of a node's link endpoint.
+    """Configuration of a node's replication links: addresses, TLS identity and timeouts.
 
     Attributes:
         node: this node's name, as in its certificate.
@@ -125,7 +125,10 @@ class LinkSettings:
 
 
 class TlsLinks:
-    """The links of one purpose; made by `TlsEndpoint.links`. Fulfils `Links`."""
+    """A node's mutual-TLS `Links` to its peers for one purpose, such as the log or the register.
+
+    `TlsEndpoint.links` makes it.
+    """
 
     def __init__(
         self, endpoint: TlsEndpoint, purpose: str, peers: Iterable[str], settings: LinkSettings
@@ -289,7 +292,7 @@ class TlsLinks:
 
 
 class TlsEndpoint:
-    """The listening socket of a node and the links of all its purposes.
+    """A node's listening socket for replication links, which owns the links of all purposes.
 
     Raises LinkError for plain links beyond the loopback, OSError when the address is taken.
     """

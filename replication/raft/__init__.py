@@ -1,4 +1,4 @@
-"""The register of the cluster on Raft (pysyncobj): its journal, its messages, its own transport."""
+"""The cluster's consensus register on Raft: pysyncobj behind our own journal and transport."""
 
 from __future__ import annotations
 

@@ -42,7 +42,7 @@ pysyncobj.syncobj.PIPE_NOTIFIER_ENABLED = False  # it wakes pysyncobj's own thre
 
 @dataclass(frozen=True, slots=True)
 class VoterSettings:
-    """Configuration of one Raft voter.
+    """Configuration of one Raft voter: the voters' names and its election timeouts.
 
     Attributes:
         node: this voter's name.
@@ -62,7 +62,10 @@ class VoterSettings:
 
 
 class _Voter(SyncObj):  # type: ignore[misc]  # pysyncobj is untyped
-    """SyncObj with commands that are bytes. State lives outside of it."""
+    """pysyncobj's `SyncObj`, changed to apply commands as bytes and never to compact its log.
+
+    The register's state lives outside of it.
+    """
 
     apply_bytes: Callable[[bytes], None]
     journal: RaftJournal
@@ -80,7 +83,9 @@ class _Voter(SyncObj):  # type: ignore[misc]  # pysyncobj is untyped
 
 
 class RaftCore:
-    """One voter. One thread; every method may raise RaftHalted, after which nothing may be called.
+    """One Raft voter as a state machine that its caller ticks and feeds with frames.
+
+    Single-threaded. Every method may raise RaftHalted, after which nothing may be called.
 
     `send(peer, frame)` is called only with the journal durable. `apply(command)` gets each
     committed command in order, after a restart from the first one again, and must not raise.
@@ -136,7 +141,6 @@ class RaftCore:
         self._transport.on_frame(peer, frame)
 
     def on_down(self, peer: str) -> None:
-        """The connection ended."""
         self._transport.on_down(peer)
 
     def submit(self, command: bytes) -> None:

@@ -22,7 +22,10 @@ MIRROR: Final = ".mirror"
 
 
 class JournalFile(Protocol):
-    """The journal's file operations. Single-threaded; any method may raise OSError."""
+    """Interface of the file under the Raft journal.
+
+    Single-threaded. Any method may raise OSError.
+    """
 
     @property
     def name(self) -> str:
@@ -43,7 +46,10 @@ class JournalFile(Protocol):
 
 @runtime_checkable
 class MirroredFile(JournalFile, Protocol):
-    """A journal file that can be repaired. `append` and `replace` write both copies."""
+    """Interface of a Raft journal file with a second copy, from which it can be repaired.
+
+    `append` and `replace` write both copies.
+    """
 
     def read_mirror(self) -> bytes:
         """Read the second copy; empty if there is none."""
@@ -70,7 +76,7 @@ def read_stored(path: Path) -> bytes:
 
 
 class DiskFile:
-    """A `MirroredFile` on disk. Raises OSError when it cannot be opened."""
+    """The Raft journal's file and its mirror on disk. Raises OSError if they cannot be opened."""
 
     def __init__(self, path: Path) -> None:
         self._path, self._mirror = path, Path(f"{path}{MIRROR}")
@@ -84,7 +90,6 @@ class DiskFile:
 
     @property
     def name(self) -> str:
-        """Its path."""
         return str(self._path)
 
     def read(self) -> bytes:

@@ -75,11 +75,11 @@ REWRITE_FACTOR: Final = 4
 
 
 class RaftHalted(RegisterError):
-    """This node's voter stopped, and must not go on: the text says why."""
+    """This node's Raft voter has stopped and must not continue; the text says why."""
 
 
 class JournalRefused(RegisterError):
-    """The journal cannot be used, or belongs to somebody else; the voter does not start."""
+    """The Raft journal is unusable or belongs to another node, so the voter does not start."""
 
 
 def check_journal(path: Path) -> str:
@@ -97,7 +97,9 @@ def check_journal(path: Path) -> str:
 
 
 class RaftJournal(Journal):  # type: ignore[misc]  # pysyncobj is untyped
-    """Entries in memory, all changes on disk after `sync`. One thread.
+    """A Raft voter's durable term, vote and log entries, in place of pysyncobj's journal.
+
+    Entries are kept in memory, and all changes are on disk after `sync`. Single-threaded.
 
     Raises JournalRefused for a journal of another node, cluster or format, and for a damaged one
     that is no `MirroredFile`. Raises OSError.
@@ -168,7 +170,6 @@ class RaftJournal(Journal):  # type: ignore[misc]  # pysyncobj is untyped
         return self._entries[item]
 
     def __len__(self) -> int:
-        """Number of entries."""
         return len(self._entries)
 
     def getRaftCommitIndex(self) -> int:  # noqa: N802  # pysyncobj's name

@@ -40,13 +40,15 @@ def patience_s(node: str, voters: Iterable[str], preferred: str) -> tuple[float,
 
 
 class _Asked(NamedTuple):
+    """A Raft vote request that was ignored: its time, the live leader's term and its own term."""
+
     at_s: float
     led_term: int
     term: int
 
 
 class LeftOut:
-    """Detects a candidate that the current leader cannot reach."""
+    """Detects a Raft candidate that the current leader cannot reach."""
 
     def __init__(self) -> None:
         self._asked: _Asked | None = None
@@ -71,7 +73,7 @@ class LeftOut:
 
 
 class Wish:
-    """Paces the preferred voter's requests for leadership."""
+    """Paces the preferred Raft voter's requests to get the leadership back."""
 
     def __init__(self, now_s: float) -> None:
         self._asked_s = now_s

@@ -23,14 +23,17 @@ class Message(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_field
 
 
 class WireEntry(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
-    """An entry; its index follows from its place. `command` with pysyncobj's kind byte."""
+    """A Raft log entry inside an AppendEntries message, whose index follows from its position.
+
+    `command` includes pysyncobj's kind byte.
+    """
 
     term: Number
     command: Annotated[bytes, msgspec.Meta(min_length=1)]
 
 
 class Greeting(Message, frozen=True, tag=1):
-    """First message of every connection, both ways.
+    """The first Raft message in each direction: a voter's process, journal and log position.
 
     Attributes:
         protocol: RAFT_PROTOCOL.
@@ -58,7 +61,7 @@ class Greeting(Message, frozen=True, tag=1):
 
 
 class RequestVote(Message, frozen=True, tag=2):
-    """Raft RequestVote."""
+    """Raft's RequestVote message: a candidate asks for a vote in `term`."""
 
     to_boot: Number
     term: Number
@@ -67,7 +70,7 @@ class RequestVote(Message, frozen=True, tag=2):
 
 
 class Vote(Message, frozen=True, tag=3):
-    """A granted vote. Refusals are not sent."""
+    """The Raft message that grants a vote. Refusals are not sent."""
 
     to_boot: Number
     term: Number
@@ -85,7 +88,7 @@ class Append(Message, frozen=True, tag=4):
 
 
 class Progress(Message, frozen=True, tag=5):
-    """Answer to an Append.
+    """A Raft follower's reply to AppendEntries.
 
     Attributes:
         term: of the Append that is answered.
@@ -102,21 +105,24 @@ class Progress(Message, frozen=True, tag=5):
 
 
 class Submit(Message, frozen=True, tag=6):
-    """A command for the leader's log."""
+    """The Raft message that forwards a register command to the leader, for its log."""
 
     to_boot: Number
     command: Annotated[bytes, msgspec.Meta(min_length=1)]
 
 
 class TimeoutNow(Message, frozen=True, tag=7):
-    """The leader asks the receiver to stand for election at once."""
+    """The Raft message with which the leader asks a voter to stand for election at once."""
 
     to_boot: Number
     term: Number
 
 
 class WantLead(Message, frozen=True, tag=8):
-    """The preferred voter reaches everybody, and asks the leader for a TimeoutNow."""
+    """The Raft message with which the preferred voter asks the leader for a TimeoutNow.
+
+    It is sent once that voter reaches all others.
+    """
 
     to_boot: Number
 
@@ -127,7 +133,6 @@ _DECODER: msgspec.msgpack.Decoder[AnyMessage] = msgspec.msgpack.Decoder(AnyMessa
 
 
 def pack_message(message: AnyMessage) -> bytes:
-    """Build the bytes of a message."""
     return msgspec.msgpack.encode(message)
 
 

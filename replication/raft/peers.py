@@ -31,7 +31,9 @@ from replication.raft.messages import (
 
 
 class RaftPeers:
-    """Validates greetings and tracks the other voters' identities. Single-threaded.
+    """Validates the other Raft voters' greetings, and detects lost or restored journals.
+
+    Single-threaded.
 
     Attributes:
         own_boot: this process's boot id.

@@ -1,4 +1,4 @@
-"""What the register's journal holds on disk: batches of records, each batch whole or not there.
+"""The disk format of the Raft journal: batches of records, each batch atomic.
 
 Bytes <-> records, pure; no file. The rule for a damaged end is here.
 
@@ -61,7 +61,7 @@ Fields = tuple[int | bytes | str, ...]
 
 
 class RecordError(Exception):
-    """The journal's bytes are corrupt or in another format."""
+    """The Raft journal's bytes are corrupt or in another format."""
 
 
 def pack_batch(number: int, records: bytes) -> bytes:
@@ -71,37 +71,30 @@ def pack_batch(number: int, records: bytes) -> bytes:
 
 
 def pack_identity(store_id: int, cluster: bytes, node: str) -> bytes:
-    """Build an IDENTITY record."""
     return bytes((IDENTITY,)) + _U64.pack(store_id) + cluster + _text(node)
 
 
 def pack_hard_state(term: int, voted_for: str) -> bytes:
-    """Build a HARD_STATE record."""
     return bytes((HARD_STATE,)) + _U64.pack(term) + _text(voted_for)
 
 
 def pack_entry(index: int, term: int, command: bytes) -> bytes:
-    """Build an ENTRY record."""
     return _ENTRY.pack(ENTRY, index, term, len(command)) + command
 
 
 def pack_truncate(first_removed: int) -> bytes:
-    """Build a TRUNCATE record."""
     return bytes((TRUNCATE,)) + _U64.pack(first_removed)
 
 
 def pack_peer(store_id: int, node: str) -> bytes:
-    """Build a PEER record."""
     return bytes((PEER,)) + _U64.pack(store_id) + _text(node)
 
 
 def pack_probation(standing: int) -> bytes:
-    """Build a PROBATION record."""
     return bytes((PROBATION, standing))
 
 
 def pack_seen(term: int, index: int, node: str) -> bytes:
-    """Build a SEEN record."""
     return bytes((SEEN,)) + _U64.pack(term) + _U64.pack(index) + _text(node)
 
 

@@ -74,7 +74,7 @@ OnOutcome = Callable[[CasOutcome], None]
 
 @dataclass(frozen=True, slots=True)
 class RaftSettings:
-    """Configuration of one voter of the register.
+    """Configuration of one node's voter in the Raft consensus register.
 
     Attributes:
         node: own name; one of `voters`.
@@ -95,6 +95,8 @@ class RaftSettings:
 
 @dataclass(slots=True)
 class _Proposal:
+    """A queued compare-and-set on the Raft register, with its deadline and outcome callback."""
+
     number: int
     command: bytes
     deadline: float
@@ -103,7 +105,7 @@ class _Proposal:
 
 
 class RaftRegister:
-    """A voter of the register; fulfils `ConsensusRegister`. Thread-safe.
+    """The `ConsensusRegister` of a cluster: this node's Raft voter and its thread. Thread-safe.
 
     Raises JournalRefused or OSError when its journal cannot be used.
     """

@@ -21,7 +21,7 @@ COMMAND_BYTES_MAX: Final = 64 * 1024
 
 
 class Change(msgspec.Struct, frozen=True, forbid_unknown_fields=True, array_like=True):
-    """The only command.
+    """The Raft register's only command: a compare-and-set, or a read barrier.
 
     Attributes:
         origin: the voter that proposes.
@@ -39,7 +39,7 @@ class Change(msgspec.Struct, frozen=True, forbid_unknown_fields=True, array_like
 
 
 class Applied(msgspec.Struct, frozen=True):
-    """The result of a command. Watchers are notified if `is_changed`."""
+    """The result of applying a Raft register command. Watchers are notified if `is_changed`."""
 
     origin: str
     boot: int
@@ -49,7 +49,6 @@ class Applied(msgspec.Struct, frozen=True):
 
 
 def pack_change(change: Change) -> bytes:
-    """Build the bytes of a command."""
     return msgspec.msgpack.encode(change)
 
 
@@ -61,7 +60,10 @@ def unpack_change(command: bytes) -> Change:
 
 
 class RegisterState:
-    """The value, and which commands it has seen. One thread."""
+    """The Raft register's state machine: applies each committed compare-and-set once.
+
+    Single-threaded.
+    """
 
     def __init__(self, initial: RegisterValue) -> None:
         self.value = initial

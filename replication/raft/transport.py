@@ -70,7 +70,10 @@ Dictionary = dict[str, Any]
 
 
 class VoterNode(Node):  # type: ignore[misc]  # pysyncobj is untyped
-    """A voter by name; its hash is the same in every process, so sets have one order."""
+    """A Raft voter's name as a pysyncobj node.
+
+    Its hash is the same in every process, so sets of voters have one order.
+    """
 
     def __hash__(self) -> int:
         return int.from_bytes(self.id.encode()[-7:], "big")
@@ -120,13 +123,12 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
         self._send(peer, pack_message(self.peers.greeting_for(peer)))
 
     def on_down(self, peer: str) -> None:
-        """The connection ended."""
         self.linked_since_s.pop(peer, None)
         if self.peers.forget(peer):
             self._onNodeDisconnected(self.nodes[peer])
 
     def on_frame(self, peer: str, frame: bytes) -> None:
-        """Take a message in. Raises RaftHalted."""
+        """Decode and handle a voter's message. Raises RaftHalted."""
         try:
             message = unpack_message(frame)
         except msgspec.DecodeError as error:
@@ -140,7 +142,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
             self._on_message(peer, self.nodes[peer], message)
 
     def ask_for_lead(self, leader: str) -> None:
-        """Tell the leader that this voter should lead."""
+        """Ask the leader to hand the leadership to this voter."""
         boot = self.peers.boot_of(leader)
         if boot is not None:
             self._send(leader, pack_message(WantLead(boot)))

@@ -1,4 +1,7 @@
-"""Ask a peer for its copies of entries, and answer such a request. The transport is a callable."""
+"""The repair protocol: request copies of log entries and snapshots, and answer such requests.
+
+The transport is a callable.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,10 @@ ANSWER_BYTES: Final = 1024 * 1024
 
 
 class Want(msgspec.Struct, frozen=True, tag=1):
-    """Asks for entries by index, for a chunk of the snapshot at a log index, or for neither."""
+    """A repair request to a peer: for log entries by index, or for one snapshot chunk.
+
+    A request for neither asks for the peer's snapshot manifests.
+    """
 
     indexes: Annotated[
         list[Annotated[int, msgspec.Meta(ge=1)]], msgspec.Meta(max_length=WANTED_MAX)
@@ -27,7 +33,7 @@ class Want(msgspec.Struct, frozen=True, tag=1):
 
 
 class Have(msgspec.Struct, frozen=True, tag=2):
-    """Answers a Want.
+    """A peer's reply to a repair request: its copies of log entries or snapshot data.
 
     Attributes:
         records: for the first indexes that were asked for; None where the peer has no good copy.
@@ -43,7 +49,7 @@ class Have(msgspec.Struct, frozen=True, tag=2):
 
 
 class SnapshotSource(Protocol):
-    """The read side of a snapshot store, from which a peer's request is answered."""
+    """The read side of a snapshot store, from which a peer's repair request is answered."""
 
     def list(self) -> Sequence[SnapshotInfo]:
         """All snapshots, newest first."""
@@ -59,7 +65,7 @@ Ask = Callable[[Want], Have | None]
 def answer(
     log: RecordSource | None, snapshots: SnapshotSource | None, want: Want, leads: int = 0
 ) -> Have:
-    """The good copies that a node has."""
+    """Answer a repair request with the intact copies that this node has."""
     if snapshots and not want.indexes:
         try:
             if want.chunk:

@@ -40,7 +40,10 @@ REACH_BACK_MAX: Final = 5_000_000
 
 
 class DirectoryRepair:
-    """Salvages a locked directory when it is made; then `try_peers` until it can start; `close`.
+    """Repairs the damaged data directory of a node that cannot start, from its peers' copies.
+
+    The constructor salvages the locked directory. Call `try_peers` until the node can start, and
+    then `close`.
 
     Attributes:
         log: None if nothing can be salvaged.
@@ -87,7 +90,7 @@ class DirectoryRepair:
         return not self.problem and not (self.log and self.log.damaged)
 
     def serve(self, want: Want) -> Have:
-        """Answer a peer."""
+        """Answer a peer's repair request from what was salvaged here."""
         return answer(self.log, self._store, want)
 
     def try_peers(self, peers: Mapping[str, Ask]) -> None:

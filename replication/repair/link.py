@@ -1,4 +1,4 @@
-"""Requests for copies of entries over links of their own, which a node under repair has too."""
+"""Carry repair requests over links of their own, which a node under repair also has."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ _decoder = msgspec.msgpack.Decoder(tuple[int, Want | Have])
 
 
 class RepairLink:
-    """A `LinkHandler` that serves peers on their link threads. One thread at a time may ask."""
+    """Sends and answers requests for copies of damaged log entries, over the repair links.
+
+    It is a `LinkHandler`, and serves peers on their link threads. One thread at a time may ask.
+    """
 
     def __init__(self, links: Links, serve: Callable[[str, Want], Have]) -> None:
         self._links = links

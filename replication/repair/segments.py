@@ -20,14 +20,17 @@ from storage.segment import ARCHIVE, SegmentHeader, read_segment, write_segment
 
 
 class LocalArchive:
-    """The records in a node's archive segments. It keeps the segment that it last read."""
+    """Reads log records from a node's local archive segments, for repairs.
+
+    It caches the segment that it last read.
+    """
 
     def __init__(self, directory: Path, cipher: Cipher | None) -> None:
         self._directory, self._cipher = directory, cipher
         self._cached: tuple[range, dict[int, LogRecord]] = range(0), {}
 
     def forget(self) -> None:
-        """Free that segment's memory."""
+        """Free the memory of the cached segment."""
         self._cached = range(0), {}
 
     def sound_record(self, index: int) -> LogRecord | None:
@@ -62,7 +65,7 @@ class LocalArchive:
 
 
 class WholeLog(LocalArchive):
-    """A node's log together with its local archive."""
+    """Reads log records from a node's live journal or its local archive, for repairs."""
 
     def __init__(self, data: DataDirectory) -> None:
         super().__init__(data.archive_path, data.journal.cipher)
@@ -76,7 +79,10 @@ class WholeLog(LocalArchive):
 
 
 class _Fetched:
-    """A `PatchableLog` in memory, of which at first only the record after the last is known."""
+    """Collects the peers' copies of a damaged archive segment's records in memory.
+
+    It is a `PatchableLog`, of which at first only the record after the last one is known.
+    """
 
     def __init__(self, wanted: range, after: LogRecord) -> None:
         self.damaged = set(wanted)
