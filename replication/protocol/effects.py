@@ -3,11 +3,11 @@
 The shell must keep these rules, which the types cannot express:
 
 1. Perform the effects of one input in order, those of an earlier input first.
-2. `Promise`, `Truncate`, `InstallSnapshot` and `NewGeneration` are barriers: each is durable
-   before any later effect is performed. The other effects may overlap with later ones.
-3. `Append`, `Truncate`, `StoreChunk` and `InstallSnapshot` go to the log's single writer, in
-   the order of their emission. The writer reports in the same order: `on_durable` after a flush,
-   `on_truncated` after a truncation, and `on_installed` when a snapshot is in place.
+2. `Promise`, `Truncate`, `InstallSnapshot` and `NewGeneration` are barriers: each is
+   durable before any later effect is performed. The other effects may overlap with later ones.
+3. `Append`, `Truncate`, `StoreChunk` and `InstallSnapshot` go to the log's single
+   writer, in the order of their emission. The writer reports in the same order: `on_durable` after
+   a flush, `on_truncated` after a truncation, and `on_installed` when a snapshot is in place.
 4. `CompareAndSet` runs in the background and must not delay sends. Its outcome arrives by
    `on_cas_result` and the new value by `on_register`, in either order.
 5. Nothing is performed after `Halt`, because the process stops (fail-stop).

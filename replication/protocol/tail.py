@@ -1,8 +1,8 @@
 """The in-memory tail of the log: recent entries, their chain digests and the flushed index.
 
-Older digests come from the journal through `LogView`, which is read only at flushed, untruncated
-indexes. Unflushed entries are never evicted. A flush report counts only if its digest matches, so
-one that a truncation has made stale is ignored.
+Older digests come from the journal through `LogView`, which is read only at flushed,
+untruncated indexes. Unflushed entries are never evicted. A flush report counts only if its digest
+matches, so one that a truncation has made stale is ignored.
 """
 
 from __future__ import annotations
