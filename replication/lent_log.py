@@ -11,7 +11,11 @@ from storage.journal import LmdbJournal
 
 
 class LentLog:
-    """The replica's `Machine`. Only the journal's one writer may `begin` and `run` it."""
+    """The log's journal while the native loop writes it, for the duration of one grant.
+
+    It is the replica's native log machine. Only the journal's single writer may `begin` and `run`
+    it.
+    """
 
     def __init__(self, loop: Loop, journal: LmdbJournal) -> None:
         self.end = loop.end

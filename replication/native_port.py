@@ -8,7 +8,10 @@ from storage.journal import Written
 
 
 class Wire(Protocol):
-    """A connection that the native loop can share. `exchange/native/_loop.pyi` describes it."""
+    """Interface of a replication link's C++ connection, which the native loop can share.
+
+    `exchange/native/_loop.pyi` describes it.
+    """
 
     def fileno(self) -> int: ...
     def handshake(self) -> bool: ...
@@ -27,7 +30,10 @@ class Wire(Protocol):
 
 
 class Loop(Protocol):
-    """The driver of one grant. `exchange/native/_loop.pyi` describes it."""
+    """Interface of the C++ event loop that writes and replicates the log during one grant.
+
+    `exchange/native/_loop.pyi` describes it.
+    """
 
     def begin(self, grant: Any, wires: list[Any], wal: Any, /) -> None: ...
     def run(self) -> list[tuple[int, bytes]]: ...

@@ -50,7 +50,10 @@ OFFERED_RECHECK_S: Final = 0.002
 
 
 class Lendable(NamedTuple):
-    """What grants need: the journal, a peer's wire by link generation, and a follower's loops."""
+    """What a node needs in order to lend its log to the native loop.
+
+    That is the journal, each peer's connection by link generation, and a factory of follower loops.
+    """
 
     journal: LmdbJournal
     wire: Callable[[str, int], Wire | None]
@@ -58,7 +61,9 @@ class Lendable(NamedTuple):
 
 
 class Replicator(GuardedReplica):
-    """One node's copy of the replicated log. `PublishedLog` has its lock-free attributes.
+    """One node's replicated log: the threads, links and disk around the protocol state machine.
+
+    `PublishedLog` has its lock-free attributes.
 
     Args:
         replica: the protocol state machine.
@@ -161,7 +166,6 @@ class Replicator(GuardedReplica):
         return True
 
     def read(self, index: int) -> bytes:
-        """One entry."""
         return self._journal.read(index)
 
     def scan(self, start: int, stop: int | None = None) -> Iterator[tuple[int, bytes]]:
@@ -295,7 +299,7 @@ class Replicator(GuardedReplica):
         self._vitals.append(vitals)
 
     def ask_restart(self, *, is_needed: bool) -> bool:
-        """As `Replica.ask_restart`; returns whether to restart now."""
+        """Make or withdraw a request to restart for a repair; return whether to restart now."""
         self._step(partial(self._replica.ask_restart, is_needed=is_needed))
         with self._lock:
             return self._replica.may_restart
@@ -318,7 +322,6 @@ class Replicator(GuardedReplica):
     # --- links ----------------------------------------------------------------------------------
 
     def on_up(self, peer: str, generation: int) -> None:
-        """A link is up."""
         self._step(lambda now_ns: self._replica.on_link_up(now_ns, peer, generation))
 
     def on_frame(self, peer: str, generation: int, frame: bytes) -> None:
@@ -341,7 +344,6 @@ class Replicator(GuardedReplica):
             raise LinkRefused(f"{peer} was refused")
 
     def on_down(self, peer: str, generation: int, why: str) -> None:
-        """A link is gone."""
         self._step(lambda now_ns: self._replica.on_link_down(now_ns, peer, generation))
         self._attention.set()
         self._tell_if_due()

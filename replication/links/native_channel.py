@@ -13,7 +13,11 @@ from replication.native_port import Wire
 
 
 class NativeChannel:
-    """As `Channel`. While the loop has the wire, `receive` gives the frames that it declines."""
+    """One TCP connection between two nodes, with TLS in C++ so that the native loop can share it.
+
+    It has the interface of the Python channel. While the loop has the connection, `receive` returns
+    the frames that the loop declines.
+    """
 
     def __init__(self, wire: Wire, identity: LinkIdentity) -> None:
         self.wire, self._identity = wire, identity
@@ -39,7 +43,7 @@ class NativeChannel:
         return self._identity.why_refused(self._shown) if self._shown else ""
 
     def receive_before(self, deadline: float) -> bytes:
-        """As `receive`; raises TimeoutError after `deadline`."""
+        """Receive the next bytes, or none. Raises TimeoutError after `deadline`."""
         return self._receive(_left_ms(deadline))
 
     def receive(self) -> bytes:
