@@ -155,7 +155,7 @@ def _calm(options: argparse.Namespace) -> int:
 
 
 def _possible(names: Iterable[str], kind: str = "cluster") -> list[str]:
-    """Those that can be done here; the others are told, with the reason."""
+    """The scenarios that can run on this machine. Prints why each other one is left out."""
     reasons = {name: _reason_against(name, kind) for name in names}
     for name, why in reasons.items():
         if why:

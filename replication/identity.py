@@ -59,7 +59,7 @@ class Identity(msgspec.Struct, frozen=True):
         return cluster_hash(self.cluster_id)
 
     def of_generation(self, generation: int) -> Identity:
-        """The same node in another generation."""
+        """This node's identity in another generation."""
         return msgspec.structs.replace(self, generation=generation)
 
 

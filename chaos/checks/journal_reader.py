@@ -46,7 +46,7 @@ def entries(data_dir: Path, first: int, last: int) -> list[bytes]:
 def entries_of(
     data_dirs: Sequence[Path], first: int, last: int, read_before: Sequence[bytes] = ()
 ) -> list[bytes]:
-    """The same from copies of one log, the first one that has an entry; for logs that are pruned.
+    """Entries `first` to `last` of a pruned log, each from the first copy that has it.
 
     Who came back by a snapshot lacks what is before it, in the archive too. `read_before`: entries
     from 1 on as they once were, for those that no copy has any more.

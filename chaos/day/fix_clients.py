@@ -125,19 +125,16 @@ class FixTrader(Trader):
         self.blotter = self._client.blotter
 
     async def listen(self) -> None:
-        """As `Trader`."""
         await self._client.listen()
 
     async def reconcile(self) -> None:
         """Nothing is left to do: the News has said what is void."""
 
     async def submit(self, order: Order) -> None:
-        """As `Trader`."""
         terms = (40, 2), (44, str(order.price)), (59, 3 if order.is_ioc else 0)
         await self._client.ask("D", order.cl_ord_id, *_order_fields(order), *terms)
 
     async def cancel(self, order: Order) -> None:
-        """As `Trader`."""
         own_id = f"x{order.cl_ord_id}"
         await self._client.ask("F", own_id, (41, order.cl_ord_id), *_order_fields(order))
 

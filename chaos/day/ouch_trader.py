@@ -44,13 +44,11 @@ class OuchTrader(Trader):
         self._of_ended_sessions: set[bytes] = set()
 
     async def listen(self) -> None:
-        """As `Trader`."""
         async with asyncio.TaskGroup() as group:
             for shard in self._venue.shards:
                 group.create_task(self._stay_connected(shard))
 
     async def submit(self, order: Order) -> None:
-        """As `Trader`."""
         token, shard = order.cl_ord_id, self._venue.symbols[order.symbol]
         message = ENTER.pack(
             _padded(token, 14),
@@ -68,7 +66,6 @@ class OuchTrader(Trader):
         del self._unanswered[shard][token]
 
     async def cancel(self, order: Order) -> None:
-        """As `Trader`."""
         message = CANCEL.pack(_padded(order.cl_ord_id, 14), 0)
         self._send(self._venue.symbols[order.symbol], b"X" + message[1:])
 

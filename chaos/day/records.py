@@ -169,7 +169,7 @@ def report_row(report: ExecutionReport) -> Row:
 
 
 def stored_row(fill: FillRecord) -> Row:
-    """The same from the order store."""
+    """A fill, bust or correction as the order store has it."""
     return report_row(fill.report)._replace(member=fill.member)
 
 

@@ -98,7 +98,6 @@ class Day(Market):
         return self.summary
 
     def tell(self, text: str) -> None:
-        """As `Market`."""
         self._output(f"{time.monotonic() - self._began:5.0f} s  {text}")
 
     async def _set_up(self) -> None:
@@ -175,14 +174,12 @@ class Day(Market):
                     await trader.submit(Order(f"{symbol}-{name}", symbol, side, 50, price))
 
     async def amend(self, bust: Row, correct: Row) -> None:
-        """As `Market`."""
         operator = self.venue.operator
         await operator.bust_trade(bust.trade_id, "drill")
         await operator.correct_trade(correct.trade_id, "drill", price=correct.price + 2, qty=1)
 
     @asynccontextmanager
     async def lull(self) -> AsyncIterator[None]:
-        """As `Market`."""
         for trader in self.traders.values():
             trader.active.clear()
         yield
@@ -190,7 +187,6 @@ class Day(Market):
             trader.active.set()
 
     async def reopen(self) -> None:
-        """As `Market`."""
         await self._set_phase(Phase.CONTINUOUS)
         await self._recovered()
 
@@ -386,7 +382,6 @@ class Day(Market):
         return trades
 
     async def read_sources(self) -> list[Source]:
-        """As `Market`."""
         operators, everyone = [shard.operator for shard in self.venue.shards], list(TRADERS)
         copied = [row for one in self._copies.values() for row in one.blotter.fills]
         stored = await records.stored_fills(self.venue.operator, everyone)

@@ -151,7 +151,6 @@ class GrpcTrader(Trader):
     _next_seq = 1
 
     async def listen(self) -> None:
-        """As `Trader`."""
         while True:
             try:
                 await self._ask(self._follow)
@@ -159,7 +158,6 @@ class GrpcTrader(Trader):
                 self._rewind(fork)
 
     async def submit(self, order: Order) -> None:
-        """As `Trader`."""
         tif = "ioc" if order.is_ioc else "day"
         outcome = await self._ask(
             lambda client: client.submit_order(*order[1:5], cl_ord_id=order.cl_ord_id, tif=tif)
@@ -168,7 +166,6 @@ class GrpcTrader(Trader):
             self.blotter.orders[order.cl_ord_id] = outcome.order_id
 
     async def cancel(self, order: Order) -> None:
-        """As `Trader`."""
         await self._ask(lambda client: client.cancel_order(order.cl_ord_id))
 
     async def _follow(self, client: AsyncClient) -> None:
@@ -208,7 +205,6 @@ class RestTrader(Trader):
         self._http = aiohttp.ClientSession(f"http://{venue.web}", headers=headers)
 
     async def listen(self) -> None:
-        """As `Trader`."""
         async with self._http:
             await self._follow()
 
@@ -234,7 +230,6 @@ class RestTrader(Trader):
             await asyncio.sleep(RETRY_S)
 
     async def submit(self, order: Order) -> None:
-        """As `Trader`."""
         body = {
             "clientOrderId": order.cl_ord_id,
             "symbol": order.symbol,
@@ -250,7 +245,6 @@ class RestTrader(Trader):
             self.blotter.orders[order.cl_ord_id] = int(answer["orderId"])
 
     async def cancel(self, order: Order) -> None:
-        """As `Trader`."""
         if order_id := self.blotter.orders.get(order.cl_ord_id):
             refusals = HTTPStatus.CONFLICT, HTTPStatus.NOT_FOUND
             status, _ = await self._ask("DELETE", f"/orders/{order_id}", *refusals)
@@ -258,13 +252,11 @@ class RestTrader(Trader):
                 self.not_found.add(order_id)
 
     async def sources(self) -> list[Source]:
-        """As `Trader`."""
         rows = [self._row(row) for page in await self._pages("/trades") for row in page["trades"]]
         listed = Source(f"{self.member} trade list", rows[::-1], [self.member])
         return [*await super().sources(), listed]
 
     async def lost_activity(self) -> Lost:
-        """As `Trader`."""
         pages = await self._pages("/lost-activity")
         rows = [row for page in pages for row in page["lost"]]
         return Lost(

@@ -114,7 +114,7 @@ async def _part_from_arbiter(bent: Bent) -> None:
 
 
 async def _part_alone(bent: Bent) -> None:
-    """The same while the standby is kept out, so that nobody can take the primary's place."""
+    """Cut the primary from the arbiter while the standby is fenced and cannot take over."""
     async with bent.cluster.operator(TRANSFER_S) as client:
         await client.fence_node(bent.standby, reason="drill")
     await _part_from_arbiter(bent)

@@ -129,7 +129,7 @@ def _break(which: Which, do: Do) -> Step:
 
 
 def _break_other(which: Which, do: Do, provoke: Step = nothing) -> Step:
-    """The same on a node that does not lead: clients do not notice for long."""
+    """Make writes fail on a node that does not lead, which clients hardly notice."""
 
     async def inject(bent: Bent) -> None:
         process = bent.process(which(bent))

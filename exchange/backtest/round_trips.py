@@ -79,7 +79,7 @@ class _Position:
 def round_trips(
     fills: Sequence[Fill], dividends: Sequence[Dividend], contracts: Mapping[str, Contract]
 ) -> list[RoundTrip]:
-    """Those that have ended, by the time of their end. A reversal ends one and begins the next."""
+    """The finished round trips, by end time. A reversal ends one and begins the next."""
     positions: dict[str, _Position] = {}
     trips = []
     events: list[Fill | Dividend] = [*dividends, *fills]

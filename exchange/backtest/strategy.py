@@ -375,7 +375,7 @@ class Session(ABC):
         return self._history_in(self.histories, symbol)
 
     def recorded_bars(self, symbol: str) -> BarHistory:
-        """The same, unless the strategy has asked for bars of the tape instead."""
+        """An instrument's recorded bars. `on_bar` gets them unless it asked for tape bars."""
         return self._history_in(self._recorded, symbol)
 
     def _history_in(self, histories: dict[str, BarHistory], symbol: str) -> BarHistory:

@@ -373,7 +373,7 @@ def load_config(path: Path) -> NodeConfig:
 
 
 def _from_beside(directory: Path, config: NodeConfig) -> NodeConfig:
-    """The same with its relative paths counted from `directory`; "" stays "none"."""
+    """Resolve a configuration's relative paths from `directory`. An empty path stays empty."""
 
     def placed(part: Part, *names: str) -> Part:
         found = {name: getattr(part, name) for name in names}

@@ -76,7 +76,7 @@ class BulkResult:
         }
 
     def trade_table(self) -> Any:
-        """The same columns as an Arrow table."""
+        """The columns of `trade_columns` as an Arrow table."""
         try:
             arrow = importlib.import_module("pyarrow")
         except ModuleNotFoundError as error:

@@ -195,7 +195,7 @@ def _listing_values(entry: Values) -> dict[str, str]:
 
 
 def _canonical(value: object) -> str:
-    """The same text for 3000, "3000.0" and 3e3."""
+    """A value's canonical text, which is equal for 3000, "3000.0" and 3e3."""
     with suppress(ValueError):
         return f"{parse_decimal(str(value)).normalize():f}"
     return str(value).strip().lower()

@@ -1,1 +1,1 @@
-"""The same schedules on real processes, with their sockets, threads and disks."""
+"""Run outage schedules on real processes, with their sockets, threads and disks."""

@@ -28,7 +28,6 @@ class Network:
         return _Server(self)
 
     def open_channel(self, endpoints: Sequence[str], *_: object, **__: object) -> _Channel:
-        """As `endpoints.open_channel`."""
         return _Channel(self, endpoints)
 
 

@@ -127,7 +127,7 @@ def _parse(text: str) -> Any:
 
 
 def _symbol_rows(document: Any) -> list[Row]:
-    """Those of an answer, or of one or more of ccxt's markets with or without their wrapping."""
+    """The symbol rows of an exchangeInfo answer, or of ccxt markets, wrapped or not."""
     rows = document
     if isinstance(document, dict):
         rows = [document] if "symbol" in document else document.get("symbols", [*document.values()])

@@ -264,7 +264,6 @@ class PaperMarket:
             self._quotes[symbol] = Quotes(venue, contract, read, prints_volume=prints_volume)
 
     async def offer_to(self, symbol: str, side: int | None) -> None:
-        """See `Quotes.offer_to`."""
         async with self._member.order_session() as session:
             self._send = session.send
             await self._quotes[symbol].offer_to(side)

@@ -43,7 +43,7 @@ class Guest(NamedTuple):
 
 
 def guests_of(orders: Sequence[Order], scale: PriceScale, qty_unit: Decimal) -> list[Guest]:
-    """Those that a price can reach. `qty_unit` is the engine's smallest quantity in messages."""
+    """The orders that a price can reach. `qty_unit` is the engine's smallest quantity."""
     guests = []
     for order in orders:
         price, is_buy = order.price, int(order.side) == Side.BUY

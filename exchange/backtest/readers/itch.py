@@ -44,7 +44,7 @@ class Itch(Reader):
     coarsest_tick = m.ONE // 100
 
     def symbols(self) -> list[str]:
-        """Those of the stock directory."""
+        """The symbols of the file's stock directory."""
         found, last = {}, 0
         for number, message in self._frames():
             if message[:1] == b"R":

@@ -122,7 +122,7 @@ class Table(ColumnReader):
             yield Part(key, layouts[key], rows.snapshots.rest())
 
     def _without_dividends(self, key: Key, block: b.Block) -> b.Block:
-        """Those of an event table join the ones that other sources list."""
+        """Take the dividends out of an event block, and add them to those of other sources."""
         is_dividend = block[b.KIND] == DIVIDEND
         for ts_ns, price, line in block[:, is_dividend][[b.TS, b.PRICE, b.LINE]].T.tolist():
             if price <= 0:

@@ -63,7 +63,6 @@ class Player:
         return self._arrivals[number]
 
     def unknown(self, number: int) -> int:
-        """As `Mirror.unknown`."""
         return self._mirrors[number].unknown
 
     def depth(self, number: int, count: int) -> Depth | None:

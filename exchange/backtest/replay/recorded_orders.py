@@ -99,11 +99,9 @@ class RecordedOrders:
             follower(kind, self._numbers[price], self._numbers[lots * self._lot])
 
     def report_lots(self, side: int, price: int, lots: int) -> None:
-        """As `report`."""
         self.report(side, price, lots * self._lot)
 
     def set_phase(self, phase: str) -> None:
-        """As `set_open`."""
         venue = self._venue
         if self._symbol not in venue.expired:
             (venue.closed.add if phase == "halted" else venue.closed.discard)(self._symbol)

@@ -108,7 +108,7 @@ class CallLane(Lane):
             _resolve(call, response_to(call[1], message, result))
 
     def receive_records(self, first_no: int, records: bytes) -> None:
-        """The same for plain orders."""
+        """Resolve the futures of the plain orders that `records` answers."""
         for number, result in enumerate(read_results(records), first_no):
             _resolve(self._machine.settle(number).tag, result)
 

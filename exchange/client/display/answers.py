@@ -75,11 +75,9 @@ class DisplayedSession:
         await self._raw.__aexit__(*why)
 
     async def send(self, commands: Iterable[Any]) -> Any:
-        """As `OrderSession.send`."""
         return await self._shown(self._raw.send(list(map(raw_argument, commands))))
 
     async def post(self, commands: Iterable[Any]) -> list[asyncio.Task[Any]]:
-        """As `OrderSession.post`."""
         parts = await self._raw.post(list(map(raw_argument, commands)))
         return [asyncio.create_task(self._shown(part)) for part in parts]
 

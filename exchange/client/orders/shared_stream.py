@@ -64,7 +64,6 @@ class StreamLane(Lane):
         self._consumed = 0
 
     async def read(self) -> Any:
-        """As `SharedStream.read`."""
         if not await self._wait():
             return grpc.aio.EOF
         raw = self._messages.popleft()

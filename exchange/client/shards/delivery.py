@@ -48,7 +48,7 @@ class Call:
         return getattr(client._route.stub(self.rpc.service.name), self.rpc.name)
 
     def changed(self, **fields: Any) -> Call:
-        """The same call with other values in some fields of its request."""
+        """A copy of the call with other values in some fields of its request."""
         request = type(self.request)()
         request.CopyFrom(self.request)
         for name in fields:

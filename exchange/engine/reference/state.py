@@ -388,7 +388,7 @@ class State:
                 self.review_guard_soon(listing)
 
     def note_price(self, listing: Listing, price: int) -> None:
-        """The same for a trade."""
+        """Have the guard price reviewed if a trade may move or confirm it."""
         guard = listing.guard
         if guard.valuation.low < price < guard.valuation.high:
             guard.strays = 0

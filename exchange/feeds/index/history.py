@@ -115,7 +115,7 @@ class History(Generic[R]):
             process (a disk fault is never retried).
 
     Attributes:
-        forks: the forks of the log, oldest first. In the store, the batch that starts a history also
+        forks: the forks of the log, oldest first. In the store, the first batch of a history also
             spans the gap before it, so the stored ranges stay contiguous.
         unreadable_forks: why others are missing from `forks`, by `first_seq`. `Projections`
             replaces both together.
@@ -169,7 +169,7 @@ class History(Generic[R]):
             raise HistoryDiverged(seq + 1, self.first_seq, self.last_seq, fork)
 
     def refuse_start(self, seq: int) -> None:
-        """Refuse a stream that starts at an event which is lost, pruned or to come; 0 = from now."""
+        """Refuse a stream that starts at a lost, pruned or future event; 0 = from now."""
         if seq:
             self.refuse_lost(seq - 1)
             if not self.first_seq <= seq <= self.last_seq + 1:

@@ -103,7 +103,7 @@ def columns(
 def rows(
     batches: Sequence[EventBatch], events: type | tuple[type, ...], *names: str
 ) -> Iterator[tuple[Any, ...]]:
-    """The same as `columns`, one tuple per event."""
+    """The named fields of all events of some classes, one tuple per event."""
     return zip(*columns(batches, events, *names).values(), strict=True)
 
 

@@ -226,7 +226,6 @@ def members_of(event: Event) -> tuple[int, ...]:
 
 
 def overview_plain(batch: Events) -> Overview:
-    """As `overview`."""
     kinds = 0
     for record in batch.events:
         kinds |= 1 << EVENT_KIND[type(record.event)]
@@ -234,7 +233,6 @@ def overview_plain(batch: Events) -> Overview:
 
 
 def select_plain(batch: Events, wanted: Kinds) -> list[EventRecord]:
-    """As `select`."""
     return [one for one in batch.events if wanted.flags[EVENT_KIND[type(one.event)]]]
 
 

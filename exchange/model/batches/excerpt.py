@@ -99,7 +99,6 @@ def excerpts(
 def excerpts_plain(
     batch: EventBatch, by: By, wanted: Container[int], from_seq: int = 0
 ) -> Iterator[Excerpt]:
-    """As `excerpts`."""
     place = batch.head.log_index, batch.head.ts_ns
     owners_of = (members_of, _instruments_of, _accounts_of)[by]
     for stretch in _parts(batch.events, STRETCH_EVENTS):

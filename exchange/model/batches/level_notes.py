@@ -64,20 +64,16 @@ class PlainLevelNotes:
         self._followed_ids: dict[int, bool] = {}
 
     def __len__(self) -> int:
-        """As LevelNotes."""
         return len(self._found)
 
     def follow(self, instrument_id: int, *, is_followed: bool) -> None:
-        """As LevelNotes."""
         self._followed_ids[instrument_id] = is_followed
 
     def take_followed(self) -> list[ChangedLevel]:
-        """As LevelNotes."""
         found, self._followed = self._followed, {}
         return list(found.values())
 
     def note(self, batch: Events) -> None:
-        """As LevelNotes."""
         ts_ns = decode_batch_head(batch.raw).ts_ns
         for seq, _, event in batch.events:
             if type(event) is LevelChanged:
@@ -88,12 +84,10 @@ class PlainLevelNotes:
                 found[key] = ChangedLevel(ts_ns, seq, *key, *values)
 
     def note_all(self, batches: Sequence[Events]) -> None:
-        """As LevelNotes."""
         for batch in batches:
             self.note(batch)
 
     def take(self) -> list[ChangedLevel]:
-        """As LevelNotes."""
         found, self._found = self._found, {}
         return list(found.values())
 
@@ -105,31 +99,25 @@ class NativeLevelNotes:
         self._notes = SCAN.Levels()
 
     def __len__(self) -> int:
-        """As LevelNotes."""
         return self._notes.count()
 
     def follow(self, instrument_id: int, *, is_followed: bool) -> None:
-        """As LevelNotes."""
         self._notes.follow(instrument_id, is_followed)
 
     def take_followed(self) -> list[ChangedLevel]:
-        """As LevelNotes."""
         return [ChangedLevel(*row) for row in self._notes.take_followed()]
 
     def note(self, batch: Events) -> None:
-        """As LevelNotes."""
         if not self._notes.note(batch.raw):
             decode_batch(batch.raw)  # says what is wrong
             raise CodecError("an event batch that the native scan does not take")
 
     def note_all(self, batches: Sequence[Events]) -> None:
-        """As LevelNotes."""
         if not all(map(self._notes.note, [batch.raw for batch in batches])):
             for batch in batches:
                 self.note(batch)
 
     def take(self) -> list[ChangedLevel]:
-        """As LevelNotes."""
         return [ChangedLevel(*row) for row in self._notes.take()]
 
 

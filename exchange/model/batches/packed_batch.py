@@ -49,7 +49,7 @@ def unpack(stored: bytes) -> bytes:
 
 
 def unpack_plain(stored: bytes) -> bytes:
-    """The same without the extension: what a packed batch means. Raises CodecError."""
+    """Unpack a stored batch in Python, which defines the format. Raises CodecError."""
     try:
         _, size = _MARK.unpack_from(stored)
         if not BATCH_HEAD_SIZE <= size < GROUP * (len(stored) + 1):

@@ -76,7 +76,7 @@ def due_event(instrument: Instrument, find: FindRecord, now_ns: int) -> str:
 
 
 def due_interest(find: FindRecord, now_ns: int) -> str:
-    """The same for interest on loans."""
+    """The name of the interest payment on loans if it is due; otherwise an empty text."""
     record = find(CLEARING_DUE, INTEREST_DUE)
     is_due = record is not None and has_come(number_in(record.value), now_ns)
     return "the daily interest on loans" if is_due else ""

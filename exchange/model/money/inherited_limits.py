@@ -23,7 +23,7 @@ def within_main(own: AccountLimits, main: AccountLimits) -> AccountLimits:
 
 
 def shown_limits(own: AccountLimits, main: AccountLimits) -> AccountLimits:
-    """The same for a portfolio, with the position limit and the retail flag."""
+    """A sub-account's limits as a portfolio shows them, with position limit and retail flag."""
     limits = within_main(own, main)
     limits = replace(limits, flags=limits.flags | main.flags & AccountFlag.RETAIL.value)
     return _with_quantity(limits, main, "max_position", AccountFlag.DISPLAY_POSITION.value)

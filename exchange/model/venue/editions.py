@@ -290,7 +290,7 @@ def keys_of_table(table: str) -> dict[str, str]:
 
 
 def implied_edition(rules_version: int) -> str:
-    """That of a venue which names none. Only 0.2.0 and earlier made venues before rules 10."""
+    """The edition of a venue that names none. Only 0.2.0 and earlier used rules before 10."""
     return "0.2" if rules_version < RULES_10 else "0.3"
 
 

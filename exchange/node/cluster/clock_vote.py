@@ -28,7 +28,7 @@ class Reading(NamedTuple):
     taken_ns: int = 0
 
     def aged(self, now_ns: int) -> Reading:
-        """The same with the error that it has by now."""
+        """This reading, with the error that clock drift has added by now."""
         error_ns = self.error_ns + int((now_ns - self.taken_ns) * DRIFT)
         return self._replace(error_ns=error_ns, taken_ns=now_ns)
 

@@ -141,7 +141,7 @@ class Leadership:
         )
 
     def named(self, error: NotLeader) -> NotLeader:
-        """The same error with the address of the leader that it names."""
+        """Add the leader's address to a NotLeader error."""
         return NotLeader(error.leader_id, self._endpoint_of(error.leader_id), error.epoch)
 
     async def until_leased(self) -> None:

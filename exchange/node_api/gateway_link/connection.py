@@ -158,7 +158,7 @@ class Connection(asyncio.Protocol):
         self._gateways.send_positions(self._number)
 
     def owed_lanes(self) -> set[int]:
-        """Those with commands that are unanswered, and unknown to Python."""
+        """The lanes with unanswered commands that Python does not know of."""
         self._gateways.pass_input(HELD_UP_NS)
         in_flight, passed = self._gateways.pending_lanes(self._number)
         return {*in_flight, *passed}

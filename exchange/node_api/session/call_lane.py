@@ -74,7 +74,7 @@ class CallLane(Lane):
         return Pending(message, self.trunk.held, self._on_done)
 
     def rights(self) -> Rights | None:
-        """Those of a member, or of an independent account, whose ids no other account shares."""
+        """The rights of a member, or of an independent account, which has its own order ids."""
         try:
             self.authorize()
             self.find_member()

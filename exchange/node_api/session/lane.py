@@ -140,7 +140,7 @@ class Lane:
         raise NotImplementedError
 
     def adopt(self, request_nos: list[int]) -> Pending:
-        """The same for commands that the native loop took, and cannot answer."""
+        """Answer commands that the native loop accepted but cannot answer itself."""
         return self.expect(
             SessionMessage(None, request_nos, b"", len(request_nos), [], frozenset())
         )

@@ -55,7 +55,6 @@ class NativeOrderCodec:
         *,
         commands_max: int = UNBOUNDED,
     ) -> SessionMessage:
-        """As OrderCodec.decode."""
         self.learn(directory)
         found = self._codec.decode(raw, member_id, session_id, bool(directory.shards.own))
         if found is None:
@@ -83,7 +82,6 @@ class NativeOrderCodec:
         bytes_max: int,
         reports_max: int = REPORTS_MAX,
     ) -> list[bytes]:
-        """As OrderCodec.encode."""
         self.learn(directory)
         numbers = message.request_nos
         parts = self._codec.encode(
@@ -108,7 +106,6 @@ class NativeOrderCodec:
         return parts
 
     def executions(self, excerpt: Excerpt, directory: Directory) -> bytes:
-        """As OrderCodec.executions."""
         self.learn(directory)
         part = self._codec.executions(
             excerpt.raw, excerpt.owner_id, excerpt.log_index, excerpt.ts_ns
@@ -116,13 +113,11 @@ class NativeOrderCodec:
         return self._python.executions(excerpt, directory) if part is None else part
 
     def trades(self, excerpt: Excerpt, directory: Directory) -> bytes:
-        """As OrderCodec.trades."""
         self.learn(directory)
         part = self._codec.trades(excerpt.raw, excerpt.owner_id, excerpt.log_index, excerpt.ts_ns)
         return self._python.trades(excerpt, directory) if part is None else part
 
     def learn(self, directory: Directory) -> None:
-        """As OrderCodec.learn."""
         if directory is not self._directory:
             self._codec, self._directory, self._named_count = _codec_with_reasons(), directory, 0
         if directory.named_count == self._named_count:

@@ -65,7 +65,7 @@ class SessionLane(Lane):
         return pending
 
     def rights(self) -> Rights | None:
-        """Those of the session, while it lasts."""
+        """The session's rights; None once it has ended."""
         self.recheck()
         if self._closed.done() or not self._session_id:
             return None

@@ -18,7 +18,7 @@ Encode = Callable[[Excerpt, Directory], bytes]
 
 
 def with_former_terms(row: Row, directory: Directory, seq: int) -> Row:
-    """The same message, with `former_terms` if they differed at its event.
+    """Add `former_terms` to a message if the instrument's terms differed at its event.
 
     Raises UnreadableRecord if those terms are lost.
     """

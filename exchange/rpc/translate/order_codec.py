@@ -149,7 +149,6 @@ class PythonOrderCodec:
         *,
         commands_max: int = UNBOUNDED,
     ) -> SessionMessage:
-        """As OrderCodec.decode."""
         check_command_count(raw, commands_max)
         try:
             request = pb.OrderSessionRequest.FromString(raw)
@@ -191,7 +190,6 @@ class PythonOrderCodec:
         bytes_max: int,
         reports_max: int = REPORTS_MAX,
     ) -> list[bytes]:
-        """As OrderCodec.encode."""
         writer = _ResultWriter(outcome, member_id, Reporter(directory), reports_max)
         refused = {row.position: row for row in message.refused}
         parts: list[bytes] = []
@@ -217,7 +215,6 @@ class PythonOrderCodec:
         return parts
 
     def executions(self, excerpt: Excerpt, directory: Directory) -> bytes:
-        """As OrderCodec.executions."""
         reporter, part = Reporter(directory), pb.SubscribeExecutionsResponse()
         for record in excerpt.records:
             place = (record, excerpt.owner_id, excerpt.log_index, excerpt.ts_ns)
@@ -229,7 +226,6 @@ class PythonOrderCodec:
         return part.SerializeToString()
 
     def trades(self, excerpt: Excerpt, directory: Directory) -> bytes:
-        """As OrderCodec.trades."""
         symbol = directory.symbol(excerpt.owner_id)
         trades = [trade_message(symbol, tick) for tick in ticks(excerpt)]
         return SubscribeTradesResponse(trades=trades).SerializeToString()

@@ -52,7 +52,7 @@ def _record(event: AccessEvent) -> ForkRecord | None:
 
 
 def forks_in(block: Block, first: int) -> Forks:
-    """Those of a block that starts at a leaf."""
+    """The forks that an audit block records, given the leaf at which it starts."""
     if KIND not in map(attrgetter("kind"), block.access):
         return []
     start = first + sum(batch.head.event_count for batch in block.batches)

@@ -214,7 +214,6 @@ class TrailReader:
         return self._leaves(index, 1)[0]
 
     def subtree(self, height: int, position: int) -> bytes:
-        """As `merkle.Subtrees`."""
         if height < TILE_HEIGHT:
             tree = merkle.Frontier()
             leaves = self._leaves(position << height, 1 << height)

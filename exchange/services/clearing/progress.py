@@ -46,7 +46,7 @@ def progress_of(books: Books) -> Progress:
 
 
 def unsettled_securities(books: Books) -> Unsettled:
-    """Those that must not leave the venue yet."""
+    """The bought securities that must not leave the venue before they settle."""
     found = {}
     for (account, unit), qty in books.pending.items() if books.rules.hold_unsettled else ():
         security = books.market.security(unit)

@@ -67,7 +67,7 @@ def fingerprint(value: bytes) -> str:
 
 
 def fingerprint_of(request: Any, value: bytes) -> str:
-    """That of a request with this `value`, without what the service has added to it."""
+    """The fingerprint of a request with this `value`, without what the service added to it."""
     if isinstance(request, pb.ClearingDefault) and request.HasField("check"):
         asked = pb.ClearingDefault.FromString(value)
         asked.ClearField("check")

@@ -165,7 +165,7 @@ class Sender:
             await cover_overdraft(self._ctx, self._market, to, balance, self._reason)
 
     async def fund_assignment(self, option: int, account: int, amount: int) -> None:
-        """The same for what a writer is about to pay."""
+        """Fetch from a writer's other shards what it is about to pay. A repeat does no harm."""
         listed = self._market.instruments[option]
         to, debit = self._ctx.shard_of(listed.symbol), Leg(account, listed.currency, -amount)
         if not self._shards_pay_alone:

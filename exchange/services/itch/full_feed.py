@@ -73,11 +73,9 @@ class FullFeed(ItchFeed):
         self._hours = self._due_hours()
 
     def snapshot(self) -> bytes:
-        """As `ItchFeed.snapshot`."""
         return super().snapshot() + b"".join(map(self._system, _STARTS[: self._hours]))
 
     def apply(self, batch: EventBatch) -> bytes:
-        """As `ItchFeed.apply`."""
         out = []
         for part in _split_after_day_ends(batch):
             self._breaker = b""

@@ -32,7 +32,6 @@ class SuspendingFeed(ItchFeed):
         super().__init__(image, content)
 
     def refusal(self, instrument: Instrument) -> str:
-        """As `ItchFeed.refusal`."""
         if instrument.instrument_id in self._suspended:
             return "it has an order that ITCH cannot hold"
         return limits_refusal(instrument.instrument_id, instrument)

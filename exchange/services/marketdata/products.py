@@ -311,7 +311,6 @@ class Products(PublicMarket):
         return ticker.mark or PriceScale.of(instrument).decimal(units)
 
     def instrument(self, instrument_id: int) -> InstrumentView | None:
-        """As `Engine.instrument`."""
         found = self.directory.instrument(instrument_id)
         if found is None:
             return None

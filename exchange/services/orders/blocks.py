@@ -48,11 +48,11 @@ class Blocks(NamedTuple):
     summary: Callable[[Sequence[bytes]], tuple[Any, ...]]
 
     def read(self, db: sa.Connection, ids: Collection[int]) -> Iterator[bytes]:
-        """Those of some blocks that exist."""
+        """The data of the blocks with these ids. Missing blocks are left out."""
         return (row[0] for row in select_in(db, self.table, "data", ids))
 
     def load(self, db: sa.Connection, keys: Iterable[int]) -> dict[int, bytes]:
-        """Those of some documents that exist."""
+        """Load documents by key. Missing keys are left out."""
         wanted = set(keys)
         blocks = self.read(db, {key >> self.bits for key in wanted})
         return {key: doc for block in blocks for key, doc in documents(block) if key in wanted}
@@ -107,6 +107,6 @@ class Blocks(NamedTuple):
 def load_documents(
     db: sa.Connection, blocks: Blocks, cold: Ranked, keys: Iterable[int]
 ) -> dict[int, bytes]:
-    """Those of some documents that exist, here or in cold storage."""
+    """Load documents by key from the blocks or cold storage. Missing keys are left out."""
     found = blocks.load(db, wanted := set(keys))
     return found | dict(cold.load(db, wanted - found.keys()).values())

@@ -66,7 +66,7 @@ class Scope(NamedTuple):
         return [one for x in self.accounts for one in runs.of_all_shards(db, of_member + 1, x)]
 
     def linked(self, db: sa.Connection, window: Window) -> Iterator[Iterable[Entry]]:
-        """The same for the orders in LINKS."""
+        """The scope's lists of the orders in LINKS."""
         parts = [LINKS.c.account_id == one for one in self.accounts]
         if self.listings:
             parts = [part & (LINKS.c.listing == one) for part in parts for one in self.listings]

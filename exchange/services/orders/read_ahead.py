@@ -19,7 +19,7 @@ JOINED_BYTES = 1 << 21
 
 
 async def joined(pages: AsyncGenerator[Page, None]) -> AsyncGenerator[Page, None]:
-    """The same batches in the same order. An error is raised after the pages before it."""
+    """Read pages ahead and join them, in order. An error is raised after the pages before it."""
     queue: asyncio.Queue[Page | Exception] = asyncio.Queue(PAGES_AHEAD)
 
     async def read() -> None:

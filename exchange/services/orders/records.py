@@ -140,7 +140,7 @@ COLD_ALIASES = Ranked("aliases", 9, width=2)
 
 
 def load(db: sa.Connection, keys: Iterable[int]) -> dict[int, Record]:
-    """Those of the orders that are stored."""
+    """Load order records by key. Missing orders are left out."""
     return {key: decode(doc) for key, doc in load_documents(db, BLOCKS, COLD, keys).items()}
 
 

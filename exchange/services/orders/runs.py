@@ -111,7 +111,7 @@ def read(db: sa.Connection, own: List, window: Window) -> Iterator[Entry]:
 
 
 def read_all(db: sa.Connection, lists: Sequence[List], window: Window) -> Iterator[Entry]:
-    """The same for several lists and their moved entries, which are fetched only when reached."""
+    """Merge several lists' entries in a window. Moved entries are fetched only when reached."""
     span = Span(window.low[0], window.high[0], backwards=not window.oldest_first)
     local = heapq.merge(*(read(db, one, window) for one in lists), reverse=span.backwards)
     for entry in COLD.scan(db, ((int(one.kind), *one[1:]) for one in lists), span, local):

@@ -73,7 +73,7 @@ COLD_IDS = Ranked("trade ids", 12)
 
 
 def load(db: sa.Connection, places: Iterable[int]) -> dict[int, Row]:
-    """Those of the events that are stored."""
+    """Load trade rows by their event's place. Missing events are left out."""
     found = load_documents(db, BLOCKS, COLD, places)
     return {place: Row.of(place, doc) for place, doc in found.items()}
 

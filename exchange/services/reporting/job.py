@@ -130,7 +130,7 @@ class Job:
                     yield seq, batch.head.ts_ns, event
 
     def batches(self, archive: Archive) -> Iterator[EventBatch]:
-        """Those of the period."""
+        """The event batches of the report's period."""
         first, last_ns = archive.segments[0], self.period.stop - 1
         if seq_of(first) > 1 and self.period.start < time_of(first):
             raise invalid("start_time", f"precedes the history: {show_moment(time_of(first))}")

@@ -51,7 +51,7 @@ class Series:
         self._last_days = np.maximum(self.starts, self.ends - DAY_NS) + day_shift_ns
 
     def placed(self, findings: Findings, actions: Sequence[Action]) -> Iterator[Placed]:
-        """Those after the first bar and up to the last; others change nothing."""
+        """Place the actions after the first bar and up to the last. Others change nothing."""
         for one in dict.fromkeys(actions):
             if one.is_date:
                 at = int(np.searchsorted(self._last_days, one.ts_ns))

@@ -66,7 +66,7 @@ class Times(NamedTuple):
     zone: str = ""
 
     def take(self, rows: Column) -> Times:
-        """Those of some rows."""
+        """The times of the selected rows."""
         return self._replace(local=self.local[rows], offsets=self.offsets[rows])
 
     def in_utc(self, zone: str) -> Column:

@@ -76,7 +76,7 @@ def _holds_unsettled(state: State, since_rules: int) -> bool:
 
 
 def _unseen_trades(state: State) -> list[TradeRecord] | None:
-    """Those that no hold covers yet; None if there are too many, or one is retired."""
+    """The trades that no hold covers yet; None if there are too many, or one is retired."""
     held_through = number_in(state.records[CLEARING_PROGRESS, HELD_THROUGH].value)
     if state.last_trade_id - held_through > min(len(state.risk.trades), UNCLEARED_MAX):
         return None

@@ -110,7 +110,6 @@ def store_record(state: State, record: StoredRecord) -> None:
 
 
 def list_records(state: State, namespace: str, start_key: str, limit: int) -> list[StoredRecord]:
-    """See `Engine.records`."""
     keys = state.records.irange((namespace, start_key))
     inside = itertools.takewhile(lambda key: namespace in {"", key[0]}, keys)
     return [state.records[key] for key in itertools.islice(inside, limit or None)]

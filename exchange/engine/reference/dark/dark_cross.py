@@ -86,7 +86,7 @@ class _Allocation:
         self._give_out(0)
 
     def short(self) -> list[Order]:
-        """Those that got something, and less than their minimum quantity."""
+        """The orders that were allocated something, but less than their minimum quantity."""
         return [
             order
             for order in self._partial.values()

@@ -9,7 +9,7 @@ from exchange.model.store.namespaces import CLEARING_DUE
 
 
 def paused_accounts(state: State) -> frozenset[int]:
-    """Those that the default's record names, and that existed when it was written."""
+    """The accounts that the default's record names, and that existed when it was written."""
     fenced = state.fences.accounts.get(DEFAULT_FENCE)
     record = state.find_record(CLEARING_DUE, DEFAULT_DUE) if fenced else None
     return DefaultFence.of(record.value).paused & fenced if record and fenced else frozenset()

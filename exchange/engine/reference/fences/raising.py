@@ -37,7 +37,7 @@ def follow_fence(state: State, out: Emitter, instrument_id: int) -> None:
 
 
 def follow_fences(state: State, out: Emitter) -> None:
-    """The same for all instruments."""
+    """Bring every instrument's fence into line with its due times."""
     for instrument_id in state.listings:
         follow_fence(state, out, instrument_id)
 

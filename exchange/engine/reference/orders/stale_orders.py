@@ -168,7 +168,7 @@ def _drop_opening(state: State, out: Emitter, listing: Listing, met: list[Order]
 
 
 def drop_crossing_orders(state: State, out: Emitter, listing: Listing) -> None:
-    """The same before resting orders trade with each other."""
+    """Cancel unsafe orders before resting orders trade with each other."""
     for side in (listing.book.bids, listing.book.asks):
         best = next((level.price for level in side.best_first()), 0)
         if best or side.market:

@@ -12,7 +12,6 @@ from exchange.model.versions.rules_version import RULES_11
 
 
 def backstop_of(state: State, listing: Listing) -> Backstop:
-    """That of a perpetual."""
     return state.perpetuals.backstops[listing.instrument.instrument_id]
 
 

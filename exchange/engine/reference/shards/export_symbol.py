@@ -78,7 +78,7 @@ def _open_orders(state: State, command: ExportSymbol) -> list[Order]:
 
 
 def _session_orders(state: State, command: ExportSymbol) -> list[Order]:
-    """Those that their session's loss cancels, which the other shard would not learn of."""
+    """The cancel-on-disconnect orders. The other shard would not learn of a lost session."""
     cancels = {one.session_id for one in state.sessions.values() if one.cancel_on_disconnect}
     return [order for order in _open_orders(state, command) if order.session_id in cancels]
 

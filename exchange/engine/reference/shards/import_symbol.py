@@ -319,7 +319,10 @@ def _take_orders(state: State, out: Emitter, listing: Listing, parcel: Parcel) -
 
 
 def _fingerprint(listing: Listing, x: Order) -> int:
-    """That of the command which most likely entered the order. Any other is a duplicate id."""
+    """The fingerprint of the command that most likely entered the order.
+
+    Any other command with its id counts as a duplicate.
+    """
     stp = 0 if x.stp == listing.instrument.stp_default else x.stp
     plain = NewOrder(
         *(x.member_id, x.account_id, x.instrument_id, x.side, x.ord_type, x.time_in_force, stp),

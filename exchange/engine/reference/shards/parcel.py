@@ -202,7 +202,7 @@ def unpack(data: bytes, rules_version: int = NEWEST_RULES) -> Parcel | None:
 
 
 def unpack_with_annex(data: bytes, rules_version: int) -> tuple[Parcel, ParcelAnnex] | None:
-    """The same, with its annex."""
+    """The parcel and its annex; None if the bytes are damaged, incomplete or of newer rules."""
     data, digest = data[:-_DIGEST_BYTES], data[-_DIGEST_BYTES:]
     if xxhash.xxh3_128_digest(data) != digest:
         return None

@@ -30,7 +30,7 @@ _RULES_END = SESSION_STATE_ROW.fixed_size + TRADING_RULES.fixed_size
 
 
 def in_this_format(snapshot: bytes) -> bytes:
-    """The same state as this program writes it; what is not of the former format stays as it is.
+    """Convert a snapshot of the former format to this one. Any other is returned unchanged.
 
     Raises CodecError where it is cut off.
     """

@@ -78,7 +78,7 @@ class PerpetualServicer:
     async def ListPerpetuals(
         self, request: pb.ListPerpetualsRequest, call: Call
     ) -> pb.ListPerpetualsResponse:
-        """Those named, or all that are active."""
+        """List the named perpetuals, or all active ones."""
         size, symbols = page_size(request.page_size), request.symbols
         if len(symbols) > LISTED_MAX:
             raise invalid("symbols", f"{len(symbols)} names, at most {LISTED_MAX} are allowed")

@@ -43,7 +43,7 @@ class Custody(NamedTuple):
 
 
 def real_assets(records: Records) -> set[str]:
-    """Those that are open for payments, other than with play money."""
+    """The assets that are open for payments, other than with play money."""
     found = {
         key: records.decoded_or(ASSETS, key, AssetTerms, None) for key, _ in records.items(ASSETS)
     }

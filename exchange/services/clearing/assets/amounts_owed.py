@@ -23,14 +23,14 @@ def declare(books: Books, name: str, instrument: Instrument, exact: Amounts) -> 
 
 
 def declare_on(books: Books, name: str, shard: int, currency: str, exact: Amounts) -> None:
-    """The same for amounts that belong to no instrument."""
+    """Set rounded amounts owed that belong to no instrument. Only changes are sent."""
     owed = books.owed.get(name) or Owed(shard, currency)
     rounded = {key: books.rounded(owed.currency, amount) for key, amount in exact.items()}
     _change(books, name, owed, {key: amount for key, amount in rounded.items() if amount})
 
 
 def declare_exact(books: Books, name: str, instrument: Instrument, amounts: dict[int, int]) -> None:
-    """The same without rounding, for amounts that accounts owe each other."""
+    """Set amounts that accounts owe each other, without rounding. Only changes are sent."""
     new = Owed(books.shard_of(instrument.instrument_id), instrument.currency)
     _change(books, name, books.owed.get(name, new), dict(amounts))
 

@@ -25,7 +25,7 @@ def being_changed(books: Books) -> set[int]:
 
 
 def awaiting_engine(books: Books) -> set[int]:
-    """Those of them whose change the books will only learn from the engine.
+    """The instruments with a pending change that the books will only learn from the engine.
 
     An exercise does not count: once the hold is in force, the engine refuses it.
     """

@@ -248,7 +248,7 @@ def contract_size(option: Instrument, asset: Instrument) -> Fraction:
 
 
 def sizes(books: Books, option: Instrument) -> list[tuple[Instrument, Fraction]]:
-    """The same for each share that it delivers, the underlying first."""
+    """Each share that an option delivers, with its units per option unit, the underlying first."""
     asset = books.market.instruments[option.option.underlying_id]
     extras = ((share, Fraction(qty)) for share, qty in deliverables.extras(books, option))
     return [(asset, contract_size(option, asset)), *extras]

@@ -37,7 +37,7 @@ def action_waits(books: Books, action: Action) -> bool:
 
 
 def waiting(books: Books, options: list[Instrument]) -> set[int]:
-    """Those whose terms or price an action that precedes their settlement has yet to change."""
+    """The options whose terms or price an action before their settlement has yet to change."""
     if not options:
         return set()
     latest_first = sorted(_unapplied(books), key=lambda one: one.ex_date, reverse=True)
@@ -82,7 +82,7 @@ def as_adjusted(books: Books, options: list[Instrument]) -> list[Instrument]:
 
 
 def _late_options(books: Books) -> list[Instrument]:
-    """Those whose price or settlement is overdue, unless only an operator can state the price."""
+    """The options whose price or settlement is overdue, unless an operator must state it."""
     instruments, due_ns = books.market.instruments, books.now_ns - delay_ns(books)
     return [
         instruments[key]

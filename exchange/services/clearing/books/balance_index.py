@@ -39,7 +39,7 @@ class BalanceIndex:
         return self._units.get(account, ())
 
     def accounts_in(self, unit: str) -> Iterable[int]:
-        """Those that may have a balance in a unit."""
+        """The accounts that may have a balance in a unit."""
         self._build()
         return self._accounts.get(unit, ())
 

@@ -35,7 +35,7 @@ def match_excess(books: Books, queued: Effect, moved: list[Leg]) -> None:
 
 
 def causeless_reasons(books: Books) -> set[str]:
-    """Those of the payments that a shard has kept without their cause."""
+    """The reasons of the payments that a shard has kept without their cause."""
     return {paid.reason for paid in books.causeless.values() if paid.legs}
 
 

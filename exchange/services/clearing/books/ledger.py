@@ -252,7 +252,7 @@ class Books:
         return self.has_rules_12(self.shard_of(instrument.instrument_id))
 
     def has_rules_12(self, shard: int = 0) -> bool:
-        """The same for a shard, by default the home shard."""
+        """Whether a shard, by default the home shard, runs rules version 12 or later."""
         return self.engine_rules.get(shard, 0) >= RULES_12
 
     @property

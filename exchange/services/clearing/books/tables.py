@@ -172,7 +172,7 @@ def replace_state(db: sa.Connection, kind: str, bodies: dict[str, str | None]) -
 
 
 def replace_kinds(db: sa.Connection, changes: Mapping[str, Mapping[str, str | None]]) -> None:
-    """The same for several kinds."""
+    """Write records of several kinds by key; None deletes."""
     is_sqlite = db.dialect.name == "sqlite"  # PostgreSQL's COPY cannot replace a row
     rows = []
     for kind, bodies in sorted(changes.items()):

@@ -117,7 +117,10 @@ def doubt_as_of(
     *,
     path: tuple[StatedPrice, ...],
 ) -> str:
-    """The same for a price that was not supplied. `span` is the anchor and last trade then."""
+    """Why nothing may be paid at a price that was not supplied; empty if it may.
+
+    `span` is the anchor and the last trade at that time.
+    """
     instrument = books.market.instruments[valuation.instrument_id]
     shown = PriceScale.of(instrument).text
     what = f"the price {shown(valuation.held(price))} of {instrument.symbol}"

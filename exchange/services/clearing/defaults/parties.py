@@ -67,7 +67,7 @@ def note_investors(books: Books, member: int, accounts: Collection[int]) -> None
 
 
 def keep_investors(books: Books, case: DefaultCase, accounts: Collection[int]) -> None:
-    """The same for a case that may not be stored yet."""
+    """Mark accounts as customers' in a case that may not be stored yet."""
     case.with_investor = set(accounts) - {case.accounts[0]}  # the waterfall needs one account
     case.accounts = [
         key

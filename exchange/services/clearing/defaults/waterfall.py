@@ -180,7 +180,7 @@ class Waterfall:
                 self._book(claim, claim.amounts, 1)
 
     def _repay(self, unit: str) -> None:
-        """Those who paid last are repaid first."""
+        """Repay the claims in one currency, the latest payer first."""
         for claim in reversed(self._case.claims):
             amount = min(self._books.free_total(self._first, unit), sum(claim.amounts.values()))
             if claim.currency == unit and amount > 0:

@@ -235,7 +235,7 @@ class DefaultCommands:
 
 
 def _netted(legs: list[TransferLeg]) -> list[TransferLeg]:
-    """The same transfer with one cash leg per balance, so that a coin's tax lots move once."""
+    """Net a transfer to one cash leg per balance, so that a coin's tax lots move once."""
     sums = Counter[tuple[str, str, str]]()
     for leg in legs:
         if not leg.symbol:

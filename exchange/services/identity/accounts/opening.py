@@ -20,7 +20,7 @@ from exchange.services.runtime import Context
 
 
 def request_id(*cause: str) -> str:
-    """The same id for every retry of a step."""
+    """A request id that is equal for every retry of a step."""
     return hash_secret(" ".join(cause))[:32]
 
 

@@ -298,7 +298,7 @@ def _caller(user: str) -> Principal:
 
 
 def _purpose(token: str) -> str:
-    """That of a mailed link; "" for an invitation."""
+    """The purpose of a mailed link's token; empty for an invitation."""
     if token.startswith(f"@{RECOVERY}:"):
         return RECOVERY
     return SIGN_UP if token.startswith("@") else ""

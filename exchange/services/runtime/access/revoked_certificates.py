@@ -42,7 +42,6 @@ class RevokedCertificates:
 
     @property
     def mode(self) -> str:
-        """As `Authenticator.mode`."""
         return self._inner.mode
 
     def principal(

@@ -40,7 +40,7 @@ def time_of(name: str) -> int:
 
 
 def overlapping(names: list[str], start_ns: int, end_ns: int) -> list[str]:
-    """Those files of one table that may hold rows of a period."""
+    """The files of one table that may hold rows of a period."""
     first = max(bisect_left(names, start_ns, key=time_of) - 1, 0)
     return names[first : bisect_right(names, end_ns, key=time_of)]
 
@@ -62,12 +62,10 @@ class LocalFiles:
         self.root = root.absolute()
 
     def names(self, table: str) -> list[str]:
-        """As `Files`."""
         found = (str(path.relative_to(self.root)) for path in self.root.glob(f"{table}/*/*"))
         return sorted(filter(NAME.fullmatch, found))
 
     def read(self, name: str) -> bytes:
-        """As `Files`."""
         return (self.root / name).read_bytes()
 
     def write(self, name: str, data: bytes) -> None:
@@ -117,7 +115,6 @@ class S3Files:
             )
 
     def names(self, table: str) -> list[str]:
-        """As `Files`."""
         paginator = self._client.get_paginator("list_objects_v2")
         with self._errors():
             pages = paginator.paginate(Bucket=self._bucket, Prefix=f"{self._prefix}{table}/")
@@ -125,7 +122,6 @@ class S3Files:
         return sorted(filter(NAME.fullmatch, (key.removeprefix(self._prefix) for key in keys)))
 
     def read(self, name: str) -> bytes:
-        """As `Files`."""
         with self._errors():
             found = self._client.get_object(Bucket=self._bucket, Key=self._prefix + name)
             return bytes(found["Body"].read())
@@ -190,7 +186,6 @@ class ServedFiles:
         self._api, self._run = api, run
 
     def names(self, table: str) -> list[str]:
-        """As `Files`."""
         found: list[str] = []
         while True:
             request = pb.ListHistoryFilesRequest(table=table, after=found[-1] if found else "")
@@ -200,8 +195,6 @@ class ServedFiles:
                 return found
 
     def read(self, name: str) -> bytes:
-        """As `Files`."""
-
         async def parts() -> list[bytes]:
             stream = self._api.ReadHistoryFile(pb.ReadHistoryFileRequest(name=name))
             return [part.data async for part in stream]

@@ -28,13 +28,13 @@ class Announcement(msgspec.Struct, frozen=True, rename="camel"):
 
 
 def current_announcements(ctx: Context[Any]) -> list[Announcement]:
-    """Those in force, oldest first."""
+    """The announcements in force, oldest first."""
     found, now = ctx.records.values(NAMESPACE, Announcement), datetime.now(UTC)
     return sorted((one for one in found if now < one.expires_at), key=lambda one: one.published_at)
 
 
 async def watch_announcements(ctx: Context[Any]) -> AsyncIterator[list[Announcement]]:
-    """Those in force: now, and whenever one is published, is withdrawn or expires."""
+    """Yield the announcements in force: now, and whenever they change."""
     shown = None
     while True:
         if (found := current_announcements(ctx)) != shown:

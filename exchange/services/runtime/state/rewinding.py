@@ -79,7 +79,7 @@ class Notices:
             self._dated = msgspec.json.decode(path.read_bytes(), type=list[tuple[float, str]])
 
     def current(self) -> list[str]:
-        """Those of the last NOTICE_S, oldest first."""
+        """The notices of the last NOTICE_S, oldest first."""
         return [text for at, text in self._dated if at > time.time() - NOTICE_S]
 
     def add(self, text: str) -> None:

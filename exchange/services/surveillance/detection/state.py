@@ -221,7 +221,7 @@ def average_price(acts: list[Act]) -> float:
 
 
 def since(acts: list[Act], start_ns: float) -> list[Act]:
-    """Those from a time on."""
+    """The acts from a time on."""
     return [act for act in acts if act.ts_ns >= start_ns]
 
 

@@ -74,11 +74,11 @@ class Caller(Call):
         return self.pairs.style
 
     def signed_in(self, principal: Principal) -> Caller:
-        """The same call with the rights of a key's owner."""
+        """A copy of the call with the rights of a key's owner."""
         return Caller(self.gateway, principal, self.address, self.pairs)
 
     def in_api(self, *, is_futures: bool) -> Caller:
-        """The same call with the instruments of the futures API or the spot API."""
+        """A copy of the call with the instruments of the futures API or the spot API."""
         pairs = self.gateway.spellings.in_unit(self.style.unit_ns, is_futures=is_futures)
         return Caller(self.gateway, self.principal, self.address, pairs)
 

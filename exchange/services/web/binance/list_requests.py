@@ -68,7 +68,7 @@ class ListRequest:
         return self._complete(stop, profit._replace(other=0))
 
     def former_oco(self) -> list[Leg]:
-        """The same from the parameters of `order/oco`."""
+        """The legs of an OCO list, from the older parameters of `order/oco`."""
         shared, stop = self._pop("side", "quantity"), self._pop("stopPrice", "trailingDelta")
         limit = self._pop("stopLimitPrice", "stopLimitTimeInForce")
         stop |= {name[9].lower() + name[10:]: value for name, value in limit.items()}

@@ -95,7 +95,7 @@ class OrderEvents:
     async def changes(
         self, reports: list[ExecutionReport]
     ) -> AsyncIterator[tuple[Pair, ExecutionReport, _Open]]:
-        """Those of the next reports that have an event in the caller's API, with their terms."""
+        """The reports that have an event in the caller's API, with their terms."""
         for report, has_event in _with_terms(reports):
             known = await self._follow(report)
             if has_event and (pair := await self._call.pairs.served(report.symbol)):

@@ -204,7 +204,7 @@ async def place_oco(call: Caller, params: Json) -> Json:
 
 @endpoint("POST order/oco", "orderList.place", Permission.TRADE, ORDER_REJECTED)
 async def place_former_oco(call: Caller, params: Json) -> Json:
-    """The same with Binance's older parameters."""
+    """Place an OCO list that is given in Binance's older parameters."""
     return await _place(call, params, "OCO", ListRequest.former_oco)
 
 

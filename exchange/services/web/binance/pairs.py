@@ -220,7 +220,7 @@ class Pairs(Markets):
         return self.of(market.instrument)
 
     async def listed(self) -> list[Pair]:
-        """Those that lists of all symbols show, in listing order."""
+        """The pairs that lists of all symbols show, in listing order."""
         await self._ctx.sync()
         return self.last_listed()
 

@@ -42,7 +42,7 @@ def new_events(update: Update, before: Update | None) -> list[object]:
 
 
 def _current(update: Update, before: Update | None) -> list[object]:
-    """The same for a stream of states, in which a new subscriber gets the last one."""
+    """Render a stream of states, in which a new subscriber gets the last one."""
     return list(update.data if before else update.data[-1:])
 
 

@@ -84,7 +84,7 @@ class OrderEntry:
         return [report for report in reports if report.order_id == reports[0].order_id]
 
     async def send_list(self, principal: Principal, orders: Sequence[pb.NewOrder]) -> list[Reports]:
-        """The same for each order of a list. A rejection names the order at fault."""
+        """Send an order list and return each order's reports. A rejection names the order."""
         reports = await self._traced(principal, orders[0], orders)
         ids = list(dict.fromkeys(report.order_id for report in reports))[: len(orders)]
         return [[report for report in reports if report.order_id == one] for one in ids]

@@ -44,12 +44,12 @@ def transact_ns(row: AnyReport | Order) -> int:
 
 
 def transact_text(row: AnyReport | Order) -> str | None:
-    """The same as text; None if it is unset."""
+    """When an order last changed, as text; None if it is unset."""
     return time_text(row.ts_ns) if isinstance(row, PlainReport) else stamp_text(row.transact_time)
 
 
 def stamp_text(stamp: Timestamp) -> str | None:
-    """The same of a protobuf time; None if it is unset."""
+    """A protobuf time as text; None if it is unset."""
     return time_text(stamp.seconds * NS_PER_S + stamp.nanos) if stamp.seconds else None
 
 

@@ -16,7 +16,7 @@ def account_of(call: Call) -> str:
 
 
 def own_account(call: Call) -> Account:
-    """The same, from the directory."""
+    """The directory's entry for the account that the caller trades."""
     directory = call.ctx.directory
     member_id = named_member(directory, call.member()).member_id
     return named_account(directory, member_id, call.account())

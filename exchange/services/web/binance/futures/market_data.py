@@ -140,7 +140,7 @@ async def candles(call: Caller, params: Klines) -> list[list[object]]:
 
 @endpoint("GET /fapi/v1/continuousKlines")
 async def continuous_candles(call: Caller, params: Json) -> list[list[object]]:
-    """The same, since a perpetual never rolls over."""
+    """The klines of a continuous contract: those of trades, as a perpetual never rolls over."""
     one_of(params.pop("contractType", "PERPETUAL"), ["PERPETUAL"], "contractType")
     return await klines.klines(call, _of_pair(params))
 

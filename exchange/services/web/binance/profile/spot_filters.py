@@ -116,7 +116,7 @@ class SpotFilters:
                 raise _failure("TRAILING_DELTA", f"trailingDelta must be from {least} to {most}")
 
     async def check_size(self, draft: Draft) -> None:
-        """Those of them that an amendment must pass too."""
+        """Check the size filters, which an amendment must pass too."""
         self._check_precision(draft)
         self._check_range("LOT_SIZE", draft.quantity, draft.iceberg_qty)
         if draft.kind == "MARKET":

@@ -30,7 +30,7 @@ ORDER_ROUTES = {
 
 
 def own_endpoints(profile: Profile) -> list[Endpoint]:
-    """Those that only the profile serves."""
+    """The endpoints that only the profile serves."""
 
     async def order_counts(call: Caller) -> list[Json]:
         account = profile.account(call)

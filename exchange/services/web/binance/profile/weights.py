@@ -32,7 +32,7 @@ def whole(fields: Json, name: str) -> int | None:
 
 
 def named_symbols(fields: Json) -> list[str]:
-    """Those of `symbol` or `symbols`."""
+    """The symbols that a request names in `symbol` or `symbols`."""
     names = fields.get("symbol") or fields.get("symbols") or []
     if isinstance(names, list):
         return list(map(str, names))
