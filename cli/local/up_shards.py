@@ -305,12 +305,13 @@ class LocalVenue:
 async def _wait_until_caught_up(client: AsyncClient, shard_names: list[str]) -> None:
     """Wait until restarted shards take orders again, which they do once the mirror has run.
 
-    A shard that takes longer does not hold up the start: it raises an alarm of its own.
+    A shard that is slow or fails does not hold up the start: it raises an alarm of its own.
     """
+    from exchange.client import ClientError
     from exchange.model.store.namespaces import STALE
     from exchange.model.store.shards import STALE_KEY
 
-    with suppress(TimeoutError):
+    with suppress(TimeoutError, ClientError):
         async with asyncio.timeout(_CATCH_UP_S):
             for name in shard_names:
                 shard = await client.shard(name)

@@ -23,7 +23,7 @@ from tests.sanitize.tree import LINKS, OUCH, build, run_tests
 TREE = Path("build/sanitize")
 TESTS = (
     "tests/exchange/engine/native",
-    "tests/exchange/node_api/native",
+    "tests/exchange/node_api/session/test_same_codec.py",
     "tests/exchange/model/batches/test_event_scan.py",
     "tests/exchange/model/batches/test_packed_batch.py",
     "tests/exchange/model/batches/test_event_columns.py",
@@ -44,7 +44,7 @@ SHORT = (
     f"{SAME_BYTES}::test_entries_that_are_none_change_nothing",
     f"{SAME_BYTES}::test_a_snapshot_that_is_none_is_refused",
     "tests/golden/test_golden_session.py",
-    "tests/exchange/node_api/native",
+    "tests/exchange/node_api/session/test_same_codec.py",
     f"{OUCH}/test_ouch_fuzz.py",
     f"{OUCH}/test_ouch_native.py::test_both_paths_give_the_same_messages[30-True]",
     f"{OUCH}/test_ouch_threads.py::test_random_hand_overs_lose_and_double_nothing[3]",

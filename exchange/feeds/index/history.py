@@ -360,7 +360,10 @@ class History(Generic[R]):
         return [EventBatch(unpack(row.payload)) for row in self._rows(seq, max_bytes or READ_BYTES)]
 
     def batches_from(self, seq: int, max_bytes: int = 0) -> list[EventBatch]:
-        """Written or unwritten batches from the one that holds `seq`, at most `last_seq`, on."""
+        """Written or unwritten batches from the one that holds `seq` on.
+
+        `seq` must not exceed `last_seq`.
+        """
         waiting = self._unwritten.read_from(seq, max_bytes or READ_BYTES)
         return waiting or self._recent_from(seq, max_bytes) or self.read_from(seq, max_bytes)
 

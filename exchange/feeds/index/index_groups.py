@@ -18,7 +18,9 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import Any
+
+import msgspec
 
 from exchange.feeds.index.index_keys import KEY_OWNER_BYTES, index_keys, number_in, rare_keys
 from exchange.feeds.index.ports import EventStore, IndexKeys
@@ -39,7 +41,7 @@ It is a plain tuple, because the native scanner makes them.
 """
 
 
-class _KeyInGroup(NamedTuple):
+class _KeyInGroup(msgspec.Struct, gc=False):
     """One index key on its way into a group: its batch's place, the key, and its encoded row."""
 
     place: int
@@ -47,7 +49,7 @@ class _KeyInGroup(NamedTuple):
     row: bytes
 
 
-class _GroupRow(NamedTuple):
+class _GroupRow(msgspec.Struct, gc=False):
     """One index key as read from a group: its number, its batch's first seq, and its value."""
 
     number: int

@@ -96,7 +96,7 @@ class ExecutionSubscription:
             own_excerpts = filter(
                 None, (of_source(excerpt, self._prefix) for excerpt in own_excerpts)
             )
-        return map(self._of_member, own_excerpts)
+        return map(self._with_member_id, own_excerpts)
 
     async def history(self) -> AsyncIterator[list[Excerpt]]:
         """Events from `start_seq` up to the moment of subscription, in pages."""

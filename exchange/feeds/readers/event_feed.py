@@ -61,7 +61,7 @@ class EventReader:
 
 
 class EventFeed:
-    """Wakes the open streams of raw events when new batches are stored. Event loop thread only."""
+    """Wakes the open streams of raw events when new batches arrive. Event loop thread only."""
 
     def __init__(self) -> None:
         self._readers: set[EventReader] = set()

@@ -15,6 +15,8 @@ from collections.abc import Callable, Iterator, Sequence
 from contextvars import ContextVar
 from typing import NamedTuple
 
+import msgspec
+
 from exchange.api.v1.runtime_service_pb2 import (
     AccessEvent,
     PackedAccessEvents,
@@ -66,7 +68,7 @@ ORIGIN: ContextVar[Origin | None] = ContextVar("origin", default=None)
 """The request that the current task serves. Commands that it submits are attributed to it."""
 
 
-class _CommandRun(NamedTuple):
+class _CommandRun(msgspec.Struct):
     """Consecutive commands of one log entry that came from one origin."""
 
     origin: Origin

@@ -33,7 +33,9 @@ from exchange.rpc.access.kyc_status import BLOCKING, Gate
 
 
 class Revocations(NamedTuple):
-    """The home shard's revoked credentials, which the mirror must not undo after a fork.
+    """The home shard's progress in repeating revocations that a fork lost.
+
+    It limits what the mirror copies.
 
     Attributes:
         keys: of its records in REVOCATIONS.

@@ -98,7 +98,7 @@ def pool_id(account_id: int, wallet_id: int, instrument_id: int, side: int) -> P
 
 
 class PerpetualPosition(msgspec.Struct, gc=False):
-    """An account's leverage and margin mode in a perpetual, and up to where it paid funding.
+    """An account's leverage and margin mode in a perpetual, and its last `funding_index` paid.
 
     `forced_trade_id` is its last liquidation or deleveraging. In hedge mode there is one for each
     `side`, with the same settings and its own signed `side_qty` and `side_cost`.

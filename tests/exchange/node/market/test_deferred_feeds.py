@@ -92,7 +92,7 @@ def _never(fault: BaseException) -> None:
 
 
 def test_the_feeds_that_a_run_skips_need_none_of_its_events() -> None:
-    skipped = indications._TOLD, status_feed._NOTICED, risk_notices._NOTICED  # noqa: SLF001
+    skipped = indications._PUBLISHED_KINDS, status_feed._NOTICE_KINDS, risk_notices._NOTICED  # noqa: SLF001
     skipped += session_ends._TOLD, core._RECORD, core._DAY_END, core._EMERGENCY  # noqa: SLF001
-    for kinds in (*skipped, trading_states._TELLING, DIRECTORY_KINDS):  # noqa: SLF001
+    for kinds in (*skipped, trading_states._STATE_KINDS, DIRECTORY_KINDS):  # noqa: SLF001
         assert not kinds.mask & ORDER_FLOW.mask
