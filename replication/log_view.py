@@ -68,4 +68,4 @@ class EntryJournal(Protocol):
         """Drop the entries below `before`; durable on return."""
 
     def begin_after(self, index: int, chain_digest: bytes) -> None:
-        """Drop all entries and begin anew after `index`, which a snapshot stands for."""
+        """Drop all entries and restart after `index`, which a snapshot stands for."""

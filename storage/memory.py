@@ -110,7 +110,7 @@ class MemoryJournal:
         self._base_digest = digest
 
     def begin_after(self, index: int, chain_digest: bytes) -> None:
-        """Drop all entries and begin anew after entry `index`. Raises ValueError."""
+        """Drop all entries and restart after entry `index`. Raises ValueError."""
         if index <= self.last_index or len(chain_digest) != len(GENESIS_DIGEST):
             raise ValueError(f"cannot begin after {index}: the log ends at {self.last_index}")
         self._entries.clear()

@@ -45,7 +45,7 @@ _PAGE_BYTES_RANGE: Final = (512, 32768)
 _ACTION: Final = "Refused before LMDB opens it; `exctl journal verify` lists what is damaged."
 
 DERIVED: Final = "index"
-"""Name of the environment that can be made anew from the log."""
+"""Name of the environment that can be rebuilt from the log."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -44,7 +44,7 @@ class Network(ABC):
 
     @abstractmethod
     def cut(self, pairs: Iterable[Pair]) -> None:
-        """Break the connections of these pairs; they are made anew."""
+        """Break the connections of these pairs; they reconnect."""
 
     @abstractmethod
     def heal(self) -> None:
@@ -115,7 +115,7 @@ class RelayNetwork(Network):
         self._ask({"delay_ms": delay_ms})
 
     def cut(self, pairs: Iterable[Pair]) -> None:
-        """Break the connections of these pairs; they are made anew."""
+        """Break the connections of these pairs; they reconnect."""
         self._ask({"cut": [list(pair) for pair in pairs]})
 
     def heal(self) -> None:

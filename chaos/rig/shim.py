@@ -38,7 +38,7 @@ def missing() -> str:
 
 
 def build(directory: Path) -> Path:
-    """The library, built anew in `directory`. Raises OSError if the compiler refuses."""
+    """The library, freshly built in `directory`. Raises OSError if the compiler refuses."""
     compiler = _compiler()
     if compiler is None:
         raise OSError(missing())
@@ -105,7 +105,7 @@ class Levers:
         self._set(_CLOCK, int(offset_s * NS_PER_S))
 
     def heal(self) -> None:
-        """A good disk and the true time; the counts begin anew."""
+        """A good disk and the true time; the counts restart at 0."""
         self._page[:] = bytes(PAGE_BYTES)
 
     @property

@@ -220,7 +220,7 @@ def write(path: Path, kind: str, content: Mapping[str, Any]) -> None:
     try:
         before = json.loads(path.read_text("utf-8"))
     except (OSError, ValueError):
-        before = {}  # none yet, or not ours: written anew
+        before = {}  # A missing or foreign report is replaced.
     known = before.get("runs") if isinstance(before, dict) else None
     runs = {**known, kind: content} if isinstance(known, dict) else {kind: content}
     path.parent.mkdir(parents=True, exist_ok=True)

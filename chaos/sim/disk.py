@@ -162,7 +162,7 @@ class SimDisk:
             self.damaged = {index for index in self.damaged if index >= before}
 
     def restart_after(self, snapshot: StoredSnapshot) -> None:
-        """The log begins anew after a snapshot; inside of an operation."""
+        """Restart the log after a snapshot. Call it inside an operation."""
         self.records.clear()
         self.digests.clear()
         self.damaged.clear()

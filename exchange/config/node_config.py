@@ -271,7 +271,7 @@ class ChaosConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Fault injection for tests. It is refused unless all addresses are on loopback.
 
     clock_offset_file: a file whose decimal number of nanoseconds is added to the wall clock that
-        stamps entries, read anew for every entry; "" or an absent file = the true time.
+        stamps entries, read again for every entry; "" or an absent file = the true time.
     """
 
     clock_offset_file: str = ""

@@ -31,7 +31,7 @@ class LimitDesk:
         self._parties = parties
 
     def limits(self, words: Words) -> list[Event]:
-        """`limits MEMBER [account=NAME] [limit=value ...]`: all limits of one account anew."""
+        """`limits MEMBER [account=NAME] [limit=value ...]`: replace all limits of one account."""
         (member,) = words.args
         account_id = self._parties.account_id(member, words.keys.get("account", member))
         limits = account_limits(account_id, words.keys)

@@ -98,7 +98,7 @@ class BentClock(SystemClock):
 
     Args:
         path: holds a decimal number of nanoseconds, negative to go back; absent = the true time.
-            Read anew for each stamp. ValueError when it holds something else.
+            Read again for each stamp. ValueError when it holds something else.
     """
 
     def __init__(self, path: Path, wall_ns: Callable[[], int] = time.time_ns) -> None:

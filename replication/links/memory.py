@@ -107,7 +107,7 @@ class MemoryNetwork:
         self._clock: threading.Thread | None = None
 
     def links(self, node: str, peers: Iterable[str], purpose: str = "log") -> MemoryLinks:
-        """The links of a node; anew after `stop`, which is a restart of its process."""
+        """The links of a node; new ones after `stop`, which is a restart of its process."""
         with self._lock:
             made = MemoryLinks(self, node, purpose, peers)
             self._links[node, purpose] = made

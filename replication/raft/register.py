@@ -82,7 +82,7 @@ class RaftSettings:
         initial: value before the first change: cluster id, generation, version 0.
         preferred: the voter that should lead Raft, normally the arbiter; "" = any.
         outcome_s: how long a change is asked for before its outcome is unknown.
-        boot: made anew by every start of the process.
+        boot: a new value for every start of the process.
     """
 
     node: str

@@ -67,7 +67,7 @@ class Excerpt(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def records(self) -> list[EventRecord]:
-        """Its events, made anew: 4 us each."""
+        """Decode its events, at about 4 us each. They are not cached."""
         found = []
         at = 0
         while at < len(self.raw):

@@ -142,7 +142,7 @@ class ArbiterNode:
             self._lock.release()
         self._server = self._register = self._endpoint = self._lock = None
 
-    # Its votes still reach the file, which nobody finds again: the next start would give them anew.
+    # Its votes still reach the file, which nobody finds again: the next start would vote again.
     async def _watch_disk(self) -> None:
         while True:
             await asyncio.sleep(DISK_CHECK_PERIOD_S)

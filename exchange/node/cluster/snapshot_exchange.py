@@ -46,7 +46,7 @@ class SnapshotExchange:
         self._data.snapshots.put_chunk(log_index, chunk, data)
 
     def install(self, log_index: int, chain_digest: bytes, manifest: bytes, common: int) -> str:
-        """Verify what was taken in, then begin the log anew after it; why not, or ""."""
+        """Verify the received snapshot and restart the log after it. Returns the fault, or ""."""
         data, journal = self._data, self._data.journal
         try:
             info = decode_manifest(manifest)

@@ -66,7 +66,7 @@ def time_call(state: State, listing: Listing, length_ns: int) -> None:
 
 
 def prolong_calls(state: State, out: Emitter, until_ns: int) -> None:
-    """Let timed calls that would end before a time begin anew and end then; it is told."""
+    """Restart the timed calls that would end before a time, so that they end then. Report it."""
     for listing in state.listings.values():
         session = listing.session
         end_ns = session.uncross_ns or session.call_end_ns

@@ -24,7 +24,7 @@ inline void begin_call(State& s, Emitter& out, Listing& l, int phase, Why why, u
   s.calls_touched.insert(l.id());
   if (length_ns) time_call(s, l, length_ns);
 }
-// Lets timed calls that would end before a time begin anew and end then; it is told.
+// Restarts the timed calls that would end before a time, so that they end then, and reports that.
 inline void prolong_calls(State& s, Emitter& out, uint64_t until_ns) {
   for (auto& l : s.listings) {
     SessionState& session = l->session;

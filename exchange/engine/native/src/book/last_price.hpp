@@ -33,7 +33,7 @@ inline bool auction_price_stands(const State& s, const Listing& l) {
   });
   return needed <= 0;
 }
-// Takes the last price anew if it was that of the trade, which had this price and quantity.
+// Recomputes the last price if it came from the trade with this price and quantity.
 inline void revise_last_price(State& s, Emitter& out, const TradeRecord& r, int64_t price, int64_t qty) {
   Listing& l = *s.listing(r.instrument_id);
   if (is_dark_trade(s, r)) return;
