@@ -148,7 +148,7 @@ class Leadership:
         """Return once commands are taken here, or it is no use to wait for that.
 
         A leader has no lease for a moment whenever another node is lost: until the register has
-        left it out, or has elected a new leader of its own. If somebody else leads instead, this node
+        left it out, or has elected a leader again. If somebody else leads instead, this node
         hears of it, unless it is cut off itself.
         """
         log, loop = self._log, asyncio.get_running_loop()
