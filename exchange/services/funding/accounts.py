@@ -1,4 +1,4 @@
-"""Which account a request is about, and whether money may leave it."""
+"""Finds the account of a funding request, and checks whether and how much it may withdraw."""
 
 from __future__ import annotations
 
@@ -22,18 +22,19 @@ from exchange.rpc.translate.named import named_member
 from exchange.services.funding.payment import Payment, digest
 from exchange.services.runtime import Context, Principal
 
-CLEARING_WAIT_S, CLEARING_POLL_S = 3.0, 0.02
+CLEARING_WAIT_S = 3.0
+CLEARING_POLL_S = 0.02
 
 
 class PayoutsWait(ClientFault):
-    """Refuses a hand-over for a reason of the venue, not of the account."""
+    """The error that delays a withdrawal's payout for a reason of the venue, not of the account."""
 
     def __init__(self, message: str) -> None:
         super().__init__("FAILED_PRECONDITION", message)
 
 
 class Owner(NamedTuple):
-    """An account."""
+    """The account that a deposit, withdrawal or allow-list belongs to, by name and by id."""
 
     member: str
     account: str
@@ -55,39 +56,43 @@ def member_of(request: Any, caller: Principal) -> str:
 
 
 async def owner_of(ctx: Context[Any], request: Any, caller: Principal) -> Owner:
-    """The account of a request, as of now. Raises ClientFault."""
-    if not (member := member_of(request, caller) or caller.member):
+    """The account that a request names, after catching up with the log. Raises ClientFault."""
+    member = member_of(request, caller) or caller.member
+    if not member:
         raise invalid("member", "is required")
     await ctx.home.sync()
     return named_owner(ctx, f"{member}/{request.account}")
 
 
 def named_owner(ctx: Context[Any], name: str) -> Owner:
-    """The account MEMBER/ACCOUNT. Raises ClientFault."""
-    member, _, account = name.partition("/")
-    found = find_account(ctx.directory, member, account)
-    return Owner(member, found.name, found.account_id)
+    """Look up the account MEMBER/ACCOUNT. Raises ClientFault."""
+    member, _, account_name = name.partition("/")
+    account = find_account(ctx.directory, member, account_name)
+    return Owner(member, account.name, account.account_id)
 
 
 def require_open(ctx: Context[Any], name: str) -> None:
-    """Refuse an account that may not make payments now."""
-    member, _, account = name.partition("/")
-    found = find_account(ctx.directory, member, account)
-    if (main := main_account(ctx.records, member, account)) != account:
-        raise invalid("account", f"{account} is a sub-account; use the main account, {main}")
-    if (status := kyc_status(ctx.records, found.account_id)) in BLOCKING:
+    """Refuse the payments of a sub-account, and of an account that is disabled or KYC-blocked."""
+    member, _, account_name = name.partition("/")
+    account = find_account(ctx.directory, member, account_name)
+    main = main_account(ctx.records, member, account_name)
+    if main != account_name:
+        raise invalid("account", f"{account_name} is a sub-account; use the main account, {main}")
+    status = kyc_status(ctx.records, account.account_id)
+    if status in BLOCKING:
         message = f"account {name} cannot make payments while its KYC status is {status}"
         raise ClientFault("KYC_REQUIRED", message)
-    if {found.standing, named_member(ctx.directory, member).standing} != {Standing.ACTIVE}:
+    member_standing = named_member(ctx.directory, member).standing
+    if account.standing != Standing.ACTIVE or member_standing != Standing.ACTIVE:
         raise refused(f"account {name} or its member is disabled")
 
 
 def require_no_kill_switch(ctx: Context[Any], name: str) -> None:
     """Refuse to pay out of an account under its own, its member's or the market's kill switch."""
-    member, _, account = name.partition("/")
-    found = find_account(ctx.directory, member, account)
-    targets = (KillScope.ACCOUNT, found.account_id), (KillScope.MEMBER, found.member_id)
-    if any(ctx.directory.is_killed(*target) for target in targets):
+    member, _, account_name = name.partition("/")
+    account = find_account(ctx.directory, member, account_name)
+    is_account_killed = ctx.directory.is_killed(KillScope.ACCOUNT, account.account_id)
+    if is_account_killed or ctx.directory.is_killed(KillScope.MEMBER, account.member_id):
         raise refused(f"account {name} cannot withdraw until the venue releases its kill switch")
     if ctx.directory.is_killed(KillScope.MARKET, 0):
         raise refused("nobody can withdraw until the venue releases the market's kill switch")
@@ -95,19 +100,22 @@ def require_no_kill_switch(ctx: Context[Any], name: str) -> None:
 
 def credential_hold(ctx: Context[Any], name: str) -> tuple[datetime, str] | None:
     """The end and the cause of the hold after a change of credentials, while it lasts."""
-    change = last_change(ctx.records, change_key(ctx.records, *name.split("/", 1)))
-    ends = change.held_since + ctx.config.hold_hours * 3600
-    is_held = ctx.config.hold_hours and ends > time.time()
-    return (datetime.fromtimestamp(ends, UTC), change.held_for) if is_held else None
+    member, account = name.split("/", 1)
+    change = last_change(ctx.records, change_key(ctx.records, member, account))
+    ends_s = change.held_since + ctx.config.hold_hours * 3600
+    if ctx.config.hold_hours and ends_s > time.time():
+        return datetime.fromtimestamp(ends_s, UTC), change.held_for
+    return None
 
 
 def require_no_hold(ctx: Context[Any], name: str) -> None:
     """Refuse to pay out of an account whose credentials have just changed."""
     if hold := credential_hold(ctx, name):
+        end_time, cause = hold
         raise ClientFault(
             "WITHDRAWALS_HELD",
-            f"withdrawals are held until {hold[0]:%Y-%m-%d %H:%M} UTC, after a change of the "
-            f"account's {hold[1]}",
+            f"withdrawals are held until {end_time:%Y-%m-%d %H:%M} UTC, after a change of the "
+            f"account's {cause}",
         )
 
 
@@ -117,59 +125,69 @@ def venue_accounts(ctx: Context[Any]) -> set[int]:
 
 
 async def await_clearing(ctx: Context[Any]) -> None:
-    """Give clearing a moment to see trades and exercises. Until then R12.4 keeps the proceeds."""
+    """Wait up to `CLEARING_WAIT_S` for clearing to see the newest trades and option exercises.
+
+    Until it has, the engine does not let their proceeds be withdrawn (R12.4).
+    """
     deadline = time.monotonic() + CLEARING_WAIT_S
     for shard in ctx.shards:
         records = shard.directory.records
         if shard.is_down or not records.get(CLEARING_PROGRESS, HELD_THROUGH):
             continue
-        last_trade_id = (await shard.client.capacity()).last_trade_id
-        while record := records.get(CLEARING_PROGRESS, HELD_THROUGH):
+        capacity = await shard.client.capacity()
+        while progress := records.get(CLEARING_PROGRESS, HELD_THROUGH):
             keys = (key for key, _ in records.items(CLEARING_PROGRESS, EXERCISED_PREFIX))
-            has_exercise = next(keys, "").startswith(EXERCISED_PREFIX)
-            is_level = number_in(record.value) >= last_trade_id and not has_exercise
-            if is_level or time.monotonic() > deadline:
+            has_unseen_exercise = next(keys, "").startswith(EXERCISED_PREFIX)
+            has_seen_trades = number_in(progress.value) >= capacity.last_trade_id
+            has_caught_up = has_seen_trades and not has_unseen_exercise
+            if has_caught_up or time.monotonic() > deadline:
                 break
             await asyncio.sleep(CLEARING_POLL_S)
 
 
 async def withdrawable(ctx: Context[Any], payment: Payment) -> dict[str, int]:
-    """What each shard would let go of the asset, home first. Refuses an account in debt.
+    """How much of the payment's asset the account can withdraw on each shard, home shard first.
 
-    The engine sees only its own shard, and lets an account without a type sell what it lacks.
+    Raises ClientFault if the account has a debt on any shard. The engine cannot check that: it sees
+    only its own shard, and it lets an account without a type sell what it lacks.
     """
     if payment.account_id not in venue_accounts(ctx):
         require_no_default(ctx.records, payment.member)
-    free = {}
+    free_by_shard = {}
     for shard in ctx.shards:
         if shard.is_down:
             raise shard.outage()
-        (held,) = await shard.client.portfolios(payment.member, account=payment.account)
-        debts = [row.currency for row in held.balances if row.HasField("call_deadline")]
-        if held.limits.account_type != ACCOUNT_TYPE_MARGIN:
-            debts += [row.currency for row in held.balances if row.cash.startswith("-")]
-            debts += [
-                row.symbol for row in held.holdings if row.qty < 0 and not held.limits.account_type
-            ]
+        (portfolio,) = await shard.client.portfolios(payment.member, account=payment.account)
+        balances = portfolio.balances
+        account_type = portfolio.limits.account_type
+        debts = [row.currency for row in balances if row.HasField("call_deadline")]
+        if account_type != ACCOUNT_TYPE_MARGIN:
+            debts += [row.currency for row in balances if row.cash.startswith("-")]
+            if not account_type:
+                debts += [holding.symbol for holding in portfolio.holdings if holding.qty < 0]
         if debts:
             raise refused(f"account {payment.owner} owes {debts[0]}; cover that first")
-        amounts = (row.withdrawable for row in held.balances if row.currency == payment.asset)
-        free[shard.name] = cash_amount(next(amounts, ""), "withdrawable")
-    return free
+        amounts = (row.withdrawable for row in balances if row.currency == payment.asset)
+        free_by_shard[shard.name] = cash_amount(next(amounts, ""), "withdrawable")
+    return free_by_shard
 
 
 async def on_hold(ctx: Context[Any], payment: Payment) -> int:
-    """The withdrawal hold on the asset. That of clearing is the same on every shard."""
-    (held,) = await ctx.home.client.portfolios(payment.member, account=payment.account)
-    holds = (row.withdrawal_hold for row in held.balances if row.currency == payment.asset)
+    """The account's withdrawal hold on the asset. Clearing sets the same hold on every shard."""
+    (portfolio,) = await ctx.home.client.portfolios(payment.member, account=payment.account)
+    holds = (row.withdrawal_hold for row in portfolio.balances if row.currency == payment.asset)
     return cash_amount(next(holds, ""), "withdrawal_hold")
 
 
 async def bring_home(ctx: Context[Any], payment: Payment, free: dict[str, int]) -> None:
-    """Move what the home shard lacks for a withdrawal there. It stays the account's."""
+    """Transfer what a withdrawal lacks on the home shard from the account's other shards.
+
+    `free` is the result of `withdrawable`. The money stays in the account.
+    """
     lacking = payment.amount - free[ctx.home.name]
     for shard in ctx.shards[1:]:
-        if (part := min(lacking, free[shard.name])) > 0:
+        part = min(lacking, free[shard.name])
+        if part > 0:
             lacking -= part
             await ctx.client.transfer_to_shard(
                 payment.asset,

@@ -1,12 +1,17 @@
-"""Keeps the log in agreement with the stored payments.
+"""Stores payments, writes their state to the replicated log, and credits or debits their accounts.
 
-A step is stored, then posted to the log as an entry, and only then booked or sent to a custodian.
+Each step of a payment is first *stored* in the service's database. It is then *posted*: written to
+the log as a `PaymentEntry`. Only then is it *booked*, as a cash adjustment in the engine, or sent
+to a custodian.
+
 All entries go to one record, by compare-and-set on the version that the store has read. So a store
-that went back can neither claim nor refund until it has read every earlier claim and refund.
+that went back in time can neither claim nor refund a withdrawal until it has read every earlier
+claim and refund.
 
-`Payment.posted` and `Payment.booked` change with events alone. A booking is sent after reading the
-log to its end, under a request id made of the payment and its number of bookings so far. So neither
-a retry nor a second copy books twice, and what a fork takes back is posted and booked again.
+`Payment.posted` and `Payment.booked` change only when an event comes back from the log. A booking
+is sent after reading the log to its end, under a request id made of the payment's id and its number
+of bookings so far. So neither a retry nor a second copy of the service books twice, and what a fork
+takes back is posted and booked again.
 """
 
 from __future__ import annotations
@@ -55,7 +60,7 @@ from exchange.services.runtime.state.store_errors import StoreWentBack
 
 T = TypeVar("T")
 START = "start"
-"""The key of a record that is older than every booking."""
+"""The key of a record that is older than every booking. Reading the log starts there."""
 
 ENTRIES_MAX = 50
 LINGER_MS = 25
@@ -68,26 +73,32 @@ WENT_BACK = (
 
 
 def clearing_refusal(message: str) -> str:
-    """The reason of a debit that the engine refused until clearing catches up; else ""."""
+    """The reject reason, if the engine refused a debit only because clearing lags; else ""."""
     if message.startswith(TEXT[RejectReason.AWAITS_CLEARING]):
         return RejectReason.AWAITS_CLEARING.name
-    is_explained = message.startswith(f"{TEXT[RejectReason.INSUFFICIENT_BALANCE]}: clearing ")
-    return RejectReason.INSUFFICIENT_BALANCE.name if is_explained else ""
+    if message.startswith(f"{TEXT[RejectReason.INSUFFICIENT_BALANCE]}: clearing "):
+        return RejectReason.INSUFFICIENT_BALANCE.name
+    return ""
 
 
 class Books:
-    """The payments. Change them only inside `exclusively`.
+    """The store of deposits and withdrawals, which keeps the log and account balances in step.
+
+    Change a payment only inside `exclusively`.
 
     Attributes:
         in_use: set once an asset was opened. Until then the service reads no events.
     """
 
     def __init__(self, ctx: Context[Config], store: Store) -> None:
-        self.ctx, self.store = ctx, store
+        self.ctx = ctx
+        self.store = store
         self.in_use = asyncio.Event()
-        self._lock, self._advanced = asyncio.Lock(), asyncio.Condition()
-        self._seq = self._version = 0
-        self._has_reported = False
+        self._lock = asyncio.Lock()
+        self._seq_advanced = asyncio.Condition()
+        self._applied_seq = 0  # The store reflects the log up to this event.
+        self._entries_version = 0  # The version of the entries' record at the last `catch_up`.
+        self._has_reported_loss = False
 
     @classmethod
     async def open(cls, ctx: Context[Config]) -> Self:
@@ -98,28 +109,35 @@ class Books:
         await ctx.rewind_store(store, forget_lost)
         books = cls(ctx, store)
         ctx.records.watch(REMOVALS, Removal)
-        ctx.cleanup.push_async_callback(books._report_failure)
+        ctx.cleanup.push_async_callback(books._report_loss_at_exit)
         if ctx.records.version(MARKS, START) or await store.rows(PAYMENTS.select().limit(1)):
             await books.begin()
             await books.catch_up()
         return books
 
     async def begin(self) -> None:
-        """Start to follow the log."""
-        if not self.in_use.is_set():
-            ctx = self.ctx
-            start = ctx.records.version(MARKS, START) or await ctx.put_record(MARKS, START, b"")
-            ctx.spawn(self._follow(max(self.store.position, Position(start))))
-            self.in_use.set()
+        """Start to follow the log, unless that has been done."""
+        if self.in_use.is_set():
+            return
+        ctx = self.ctx
+        start_seq = ctx.records.version(MARKS, START)
+        if not start_seq:
+            start_seq = await ctx.put_record(MARKS, START, b"")
+        start = max(self.store.position, Position(start_seq))
+        ctx.spawn(self._follow_log(start))
+        self.in_use.set()
 
     async def exclusively(self, work: Callable[[], Awaitable[T]]) -> T:
-        """Run one step at a time. Once begun it runs to its end, even if its caller goes away."""
+        """Run `work` under the lock on all payments.
+
+        Once begun it runs to its end, even if the caller is cancelled.
+        """
 
         async def run() -> T | ClientError | ClientFault:
             try:
                 return await work()
             except (ClientError, ClientFault) as refusal:
-                return refusal
+                return refusal  # A spawned task that raises would restart the service.
             finally:
                 self._lock.release()
 
@@ -130,69 +148,85 @@ class Books:
         return result
 
     async def catch_up(self) -> None:
-        """Wait until every entry and booking so far is stored."""
+        """Wait until the store has every entry and booking that is in the log now."""
         await self.ctx.home.sync()
-        seq = self.ctx.home.directory_position.seq
-        version = self.ctx.records.version(POSTINGS, ENTRIES)
-        async with self._advanced:
-            await self._advanced.wait_for(lambda: self._seq >= seq or not self.in_use.is_set())
-        self._version = version
+        log_seq = self.ctx.home.directory_position.seq
+        entries_version = self.ctx.records.version(POSTINGS, ENTRIES)
+        async with self._seq_advanced:
+            await self._seq_advanced.wait_for(
+                lambda: self._applied_seq >= log_seq or not self.in_use.is_set()
+            )
+        self._entries_version = entries_version
 
     async def where(self, *conditions: sa.ColumnElement[bool], **equal: object) -> list[Payment]:
-        """Payments, oldest first."""
+        """The stored payments that meet the conditions and have the column values, oldest first."""
         query = PAYMENTS.select().filter_by(**equal).where(*conditions).order_by(PAYMENTS.c.number)
         return [from_row(row) for row in await self.store.rows(query)]
 
     async def find(self, key: str) -> Payment | None:
-        """A payment, once the log agrees: no state may change with a write in flight."""
+        """Load a payment by id, and finish its outstanding posting and booking.
+
+        A payment's state must not change while a write to the log is in flight. So callers read
+        it through this method before they change it.
+        """
         payment = await self.store.read(partial(load, key=key))
         if payment is None:
             return None
-        if payment.unbooked and not payment.is_unposted:  # posting also catches up
+        # The booking may be in the log already. Posting catches up too, so that case is left out.
+        if payment.unbooked and not payment.is_unposted:
             await self.catch_up()
             (payment,) = await self.where(id=key)
-        payment = await self._posted(payment)
+        payment = await self._ensure_posted(payment)
         if payment.unbooked and payment.account_id:
             await self._book(payment)
             (payment,) = await self.where(id=key)
-        return await self._posted(payment)
+        return await self._ensure_posted(payment)
 
-    async def _post(self, **equal: object) -> bool:
-        """Log the entries of as many such payments as a record holds. False if there were none."""
-        version = self._version
-        due = PAYMENTS.select().filter_by(**equal).limit(ENTRIES_MAX)
-        if not (payments := [from_row(row) for row in await self.store.rows(due)]):
+    async def _post(self, **column_values: object) -> bool:
+        """Log the entries of as many matching payments as one record holds. False if none match."""
+        expected_version = self._entries_version
+        query = PAYMENTS.select().filter_by(**column_values).limit(ENTRIES_MAX)
+        payments = [from_row(row) for row in await self.store.rows(query)]
+        if not payments:
             return False
-        for one in payments:
-            if REVERSED in {one.state, one.undone_as} and not one.posted:  # lost in a fork
-                await stop_account(self.ctx, one)
-        entries = [one.entry for one in payments]
-        while len(value := msgspec.json.encode(entries)) > VALUE_BYTES_MAX:
+        for payment in payments:
+            # A fork that has lost a reversal's entry may have lost the account's stop too.
+            if REVERSED in {payment.state, payment.undone_as} and not payment.posted:
+                await stop_account(self.ctx, payment)
+        entries = [payment.entry for payment in payments]
+        encoded = msgspec.json.encode(entries)
+        while len(encoded) > VALUE_BYTES_MAX:
             entries.pop()
+            encoded = msgspec.json.encode(entries)
         try:
-            put = self.ctx.home.client.put_record
-            await put(POSTINGS, ENTRIES, value, expected_version=version)
+            await self.ctx.home.client.put_record(
+                POSTINGS, ENTRIES, encoded, expected_version=expected_version
+            )
         except ClientError as error:
-            if error.reason != "VERSION_MISMATCH":  # else they stay due, unless the log has newer
+            # After a version mismatch the payments stay unposted, unless the log has newer entries.
+            if error.reason != "VERSION_MISMATCH":
                 raise
         await self.catch_up()
         return True
 
     async def post_all(self) -> None:
         """Log all outstanding entries. Call it outside `exclusively`."""
-        is_due = True
-        while is_due:
-            is_due = await self.exclusively(partial(self._post, is_unposted=True))
+        may_have_more = True
+        while may_have_more:
+            may_have_more = await self.exclusively(partial(self._post, is_unposted=True))
 
     async def get(self, key: str) -> Payment:
-        """As `find`. Raises ClientFault."""
-        if key.isprintable() and (payment := await self.find(key)):
-            return payment
+        """Load a payment with `find`, and raise ClientFault if there is none."""
+        if key.isprintable():
+            payment = await self.find(key)
+            if payment:
+                return payment
         raise ClientFault("NOT_FOUND", f"there is no payment {key[:50]!r}")
 
     async def change(self, payment: Payment, **changes: Any) -> Payment:
-        """Store a new or changed payment, post it, and book what follows."""
-        if changes.get("state", payment.state) not in {payment.state, SENDING}:
+        """Store a new or changed payment, post it, and book the cash that its state requires."""
+        new_state = changes.get("state", payment.state)
+        if new_state not in {payment.state, SENDING}:
             changes["is_unnoticed"] = True
         changed = replace(payment, updated_ns=time.time_ns(), **changes)
         await self.store.write(partial(save, payment=changed))
@@ -201,52 +235,56 @@ class Books:
         except ClientError:
             if changed.state == REVERSED or changed.state not in {PENDING, *UNDONE}:
                 raise
-            # It is stored, and `keep_booking` books it or raises an alarm. After an error, the
-            # customer would ask for a second withdrawal.
+            # The change is stored, and `keep_booking` books it or raises an alarm. An error would
+            # make the customer ask for a second withdrawal.
             return changed
 
     async def remove(self, removal: Removal) -> None:
-        """Log a removal, and wait until it is stored."""
+        """Log the removal of an address or an erasure, and wait until the store has applied it."""
         await self.begin()
         await self.ctx.home.client.put_record(REMOVALS, NEWEST, msgspec.json.encode(removal))
         await self.catch_up()
 
     async def keep_booking(self) -> None:
-        """Finish interrupted bookings, and report what needs a person, until cancelled."""
+        """Finish interrupted bookings, and raise alarms for what needs staff, until cancelled."""
         while True:
             problem = ""
-            for one in await self.where(is_unbooked=True):
-                if not one.account_id:
+            for payment in await self.where(is_unbooked=True):
+                if not payment.account_id:
                     problem = (
-                        f"a restore lost account {one.owner} of {one.kind} {one.id}; add the "
-                        f"account again, then run `exctl funding approve {one.id}`"
+                        f"a restore lost account {payment.owner} of {payment.kind} {payment.id}; "
+                        f"add the account again, then run `exctl funding approve {payment.id}`"
                     )
                     continue
                 try:
-                    await self.exclusively(partial(self.find, one.id))
+                    await self.exclusively(partial(self.find, payment.id))
                 except ClientError as error:
-                    problem = f"{one.kind} {one.id} is not booked yet: {error.message}"
+                    problem = f"{payment.kind} {payment.id} is not booked yet: {error.message}"
             try:
                 await self.post_all()
             except ClientError as error:
                 problem = f"payments are not in the ledger yet: {error.message}"
             self.ctx.alarm("booking", problem)
-            unknown = await self.where(state=UNKNOWN)
-            doubt = "withdrawals may have been paid; see `exctl withdrawal list --state unknown`"
-            self.ctx.alarm("unknown", doubt if unknown else "")
+            in_doubt = await self.where(state=UNKNOWN)
+            alarm = "withdrawals may have been paid; see `exctl withdrawal list --state unknown`"
+            self.ctx.alarm("unknown", alarm if in_doubt else "")
             await asyncio.sleep(RETRY_S)
 
-    async def _posted(self, payment: Payment) -> Payment:
+    async def _ensure_posted(self, payment: Payment) -> Payment:
         while payment.is_unposted:
             await self._post(id=payment.id)
             (payment,) = await self.where(id=payment.id)
         return payment
 
     async def _book(self, payment: Payment) -> None:
+        """Credit or debit the unbooked amount. If the engine refuses a debit, the payment fails."""
         amount = payment.unbooked
-        what = REFUND if payment.kind == WITHDRAWAL and amount > 0 else payment.kind
-        if payment.kind != WITHDRAWAL and amount < 0:
-            what = REVERSAL
+        if payment.kind == WITHDRAWAL and amount > 0:
+            booking_kind = REFUND
+        elif payment.kind != WITHDRAWAL and amount < 0:
+            booking_kind = REVERSAL
+        else:
+            booking_kind = payment.kind
         request = BookPaymentRequest(
             request_id=f"{payment.id}-{payment.bookings}",
             leg=TransferLeg(
@@ -255,7 +293,7 @@ class Books:
                 asset=payment.asset,
                 amount=cash_text(amount),
             ),
-            reason=f"{what} {payment.id}",
+            reason=f"{booking_kind} {payment.id}",
             allow_overdraft=payment.state != PENDING,
         )
         try:
@@ -263,36 +301,42 @@ class Books:
         except ClientError as error:
             if error.reason not in {"INSUFFICIENT_BALANCE", "AWAITS_CLEARING"}:
                 raise
-            # Final: the engine repeats a refusal to any retry that is still on its way.
-            is_short = error.reason == "INSUFFICIENT_BALANCE" and not clearing_refusal(
-                error.message
-            )
-            note = "the funds were no longer available" if is_short else error.message
+            # The refusal is final: the engine repeats it to any retry that is still on its way.
+            if error.reason == "INSUFFICIENT_BALANCE" and not clearing_refusal(error.message):
+                note = "the funds were no longer available"
+            else:
+                note = error.message
             await self.change(payment, state=FAILED, note=note)
         await self.catch_up()
 
-    async def _follow(self, start: Position) -> None:
-        ctx, saved_at, self._seq = self.ctx, time.monotonic(), start.seq
+    async def _follow_log(self, start: Position) -> None:
+        """Apply the home shard's events to the store, until cancelled."""
+        ctx = self.ctx
+        saved_at = time.monotonic()
+        self._applied_seq = start.seq
         ctx.stored(start)
         async for page in ctx.events(start, kinds=KINDS, linger_ms=LINGER_MS, prefer=PRIMARY):
             steps = list(steps_of(ctx, page))
-            is_far = page.position.seq >= self.store.position.seq + STEP_EVENTS
-            if steps or (is_far and time.monotonic() > saved_at + SAVE_S):
-                if await self.store.write(partial(store_steps, steps), position=page.position):
+            is_far_behind = page.position.seq >= self.store.position.seq + STEP_EVENTS
+            if steps or (is_far_behind and time.monotonic() > saved_at + SAVE_S):
+                apply_steps = partial(store_steps, steps)
+                recovered_count = await self.store.write(apply_steps, position=page.position)
+                if recovered_count:
                     await self._report_loss()
-                if any(isinstance(step, Removal) and not step.prefix for step in steps):
+                has_erasure = any(isinstance(step, Removal) and not step.prefix for step in steps)
+                if has_erasure:
                     await self.store.purge()
                 saved_at = time.monotonic()
-            async with self._advanced:
-                self._seq = page.position.seq
-                self._advanced.notify_all()
+            async with self._seq_advanced:
+                self._applied_seq = page.position.seq
+                self._seq_advanced.notify_all()
 
     async def _report_loss(self) -> None:
-        if not self._has_reported:
-            self._has_reported = True
+        if not self._has_reported_loss:
+            self._has_reported_loss = True
             await self.ctx.notice(WENT_BACK)
 
-    async def _report_failure(self) -> None:
+    async def _report_loss_at_exit(self) -> None:
         failure = self.ctx.failure
         if not failure.cancelled() and isinstance(failure.result(), StoreWentBack):
             await self._report_loss()

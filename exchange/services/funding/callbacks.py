@@ -1,4 +1,4 @@
-"""Applies the signed callbacks of custodians."""
+"""Verifies a custodian's signed callback, and applies its report of a deposit or withdrawal."""
 
 from __future__ import annotations
 
@@ -39,8 +39,9 @@ from exchange.services.funding.terms import Terms, line, terms_of
 
 
 async def apply_callback(payouts: Payouts, request: pb.ApplyCustodyReportRequest) -> Payment:
-    """The payment after a report. Raises ClientFault."""
-    name, books = request.custodian, payouts.books
+    """Verify and apply a callback, and return the payment that it is about. Raises ClientFault."""
+    name = request.custodian
+    books = payouts.books
     custodian = payouts.custodians.get(name)
     if not isinstance(custodian, HttpCustodian):
         raise ClientFault("INVALID_TOKEN", f"no custodian {name[:40]!r} sends callbacks")
@@ -53,118 +54,148 @@ async def apply_callback(payouts: Payouts, request: pb.ApplyCustodyReportRequest
         raise invalid("body", str(error)) from None
     await books.ctx.home.sync()
     if isinstance(report, DepositReport):
-        return await books.exclusively(partial(_deposit, books, name, report))
-    return await books.exclusively(partial(_withdrawal, payouts, name, report))
+        return await books.exclusively(partial(_apply_deposit_report, books, name, report))
+    return await books.exclusively(partial(_apply_withdrawal_report, payouts, name, report))
 
 
-async def _deposit(books: Books, name: str, report: DepositReport) -> Payment:
+async def _apply_deposit_report(books: Books, custodian: str, report: DepositReport) -> Payment:
+    """Create, credit, fail or reverse a deposit. Reports may be repeated, and in any order."""
     terms = terms_of(books.ctx.records, report.asset)
     reference = line(report.reference, "reference", required=True)
-    key = payment_id(DEPOSIT, terms.asset, reference)
-    one = await books.find(key) or _reported(books, name, key, report)
-    _require_custodian(one.custodian, name, one.asset)
-    is_same = (one.owner, one.amount) == (report.account, cash_bound(report.amount, "amount"))
-    if not is_same and (one.note, one.state) != (RECOVERED, COMPLETED):
-        raise one.conflict(
-            f"its reference was reported as {terms.text(one.amount)} for {one.owner}"
+    deposit_id = payment_id(DEPOSIT, terms.asset, reference)
+    deposit = await books.find(deposit_id)
+    if deposit is None:
+        deposit = _payment_from_report(books, custodian, deposit_id, report)
+    _require_custodian(deposit.custodian, custodian, deposit.asset)
+    reported_amount = cash_bound(report.amount, "amount")
+    agrees_with_report = deposit.owner == report.account and deposit.amount == reported_amount
+    is_recovered_credit = deposit.note == RECOVERED and deposit.state == COMPLETED
+    if not agrees_with_report and not is_recovered_credit:
+        raise deposit.conflict(
+            f"its reference was reported as {terms.text(deposit.amount)} for {deposit.owner}"
         )
-    if (report.status, one.state) == (FAILED, COMPLETED):
-        return await reverse(books, one, note=report.reason)
-    if report.status == FAILED and (
-        one.state == REJECTED or (one.state == REVIEW and one.undone_as)
-    ):
-        return await books.change(one, state=one.undone_as or FAILED, note=report.reason)
+
+    if report.status == FAILED and deposit.state == COMPLETED:
+        return await reverse(books, deposit, note=report.reason)
+    is_reopened = deposit.state == REVIEW and bool(deposit.undone_as)
+    if report.status == FAILED and (deposit.state == REJECTED or is_reopened):
+        return await books.change(deposit, state=deposit.undone_as or FAILED, note=report.reason)
+
     may_reopen = default_of(books.ctx.home.directory.edition, "reopen_deposits")
-    if (report.status, one.state) == (COMPLETED, FAILED) and not may_reopen:
-        raise one.conflict("if the money has arrived after all, report it under a new reference")
-    is_final = report.status == COMPLETED and report.confirmations >= terms.confirmations
-    if is_final and one.state in {FAILED, REVERSED}:  # mined again, or an overtaken callback
-        note = "reported again after it had failed; the venue checks that it has arrived"
+    if report.status == COMPLETED and deposit.state == FAILED and not may_reopen:
+        raise deposit.conflict(
+            "if the money has arrived after all, report it under a new reference"
+        )
+    is_confirmed = report.status == COMPLETED and report.confirmations >= terms.confirmations
+    if is_confirmed and deposit.state in {FAILED, REVERSED}:
+        # The transaction may have been mined again, or this callback may be a late one.
         return await books.change(
-            one,
+            deposit,
             state=REVIEW,
-            undone_as=one.state,
-            note=note,
+            undone_as=deposit.state,
+            note="reported again after it had failed; the venue checks that it has arrived",
             confirmations=report.confirmations,
             reference=reference,
         )
-    if one.state not in OPEN:
-        return one if one.reference else await books.change(one, reference=reference)
-    count, state, note = max(one.confirmations, report.confirmations), one.state, one.note
+    if deposit.state not in OPEN:
+        if deposit.reference:
+            return deposit
+        # The log has only a digest of the reference, so a recovered deposit lacks it.
+        return await books.change(deposit, reference=reference)
+
+    confirmations = max(deposit.confirmations, report.confirmations)
+    state = deposit.state
+    note = deposit.note
     if report.status == FAILED:
-        state, note = FAILED, report.reason
-    elif (report.status, state) == (COMPLETED, PENDING) and count >= terms.confirmations:
-        note = _why_review(one, terms)
+        state = FAILED
+        note = report.reason
+    elif report.status == COMPLETED and state == PENDING and confirmations >= terms.confirmations:
+        note = _review_reason(deposit, terms)
         state = REVIEW if note else COMPLETED
-    fee = min(terms.deposit_fee, one.amount)
+    fee = min(terms.deposit_fee, deposit.amount)
     return await books.change(
-        one, state=state, note=note, fee=fee, confirmations=count, reference=reference
+        deposit, state=state, note=note, fee=fee, confirmations=confirmations, reference=reference
     )
 
 
-def _why_review(one: Payment, terms: Terms) -> str:
+def _review_reason(deposit: Payment, terms: Terms) -> str:
+    """Why staff must review a confirmed deposit, or "" if it can be credited."""
     if terms.deposits_paused:
-        return f"deposits of {one.asset} are paused"
-    is_small = one.amount < terms.deposit_min
-    return f"below the minimum, {terms.text(terms.deposit_min)}" if is_small else ""
+        return f"deposits of {deposit.asset} are paused"
+    if deposit.amount < terms.deposit_min:
+        return f"below the minimum, {terms.text(terms.deposit_min)}"
+    return ""
 
 
-async def _withdrawal(payouts: Payouts, name: str, report: WithdrawalReport) -> Payment:
+async def _apply_withdrawal_report(
+    payouts: Payouts, custodian: str, report: WithdrawalReport
+) -> Payment:
+    """Apply a withdrawal's outcome. If the venue has lost the withdrawal, restore it first."""
     books = payouts.books
     if report.status == "absent":
         raise invalid("status", "absent only answers withdrawal.status")
 
-    is_evidence = report.status != FAILED and books.ctx.config.reconcile
+    is_evidence_of_payout = report.status != FAILED and books.ctx.config.reconcile
 
     async def suspect_rollback(asset: str) -> None:
-        if is_evidence:
-            await payouts.pause.on_unsent_payout(name, report.id, asset)
+        if is_evidence_of_payout:
+            await payouts.pause.on_unsent_payout(custodian, report.id, asset)
 
-    if known := await books.find(report.id):
-        _require_custodian(known.custodian, name, report.id)
-        if known.state in NEVER_SENT:
-            await suspect_rollback(known.asset)
+    stored = await books.find(report.id)
+    if stored:
+        _require_custodian(stored.custodian, custodian, report.id)
+        if stored.state in NEVER_SENT:
+            await suspect_rollback(stored.asset)
     elif not report.account:
-        await payouts.lost.note(name, [report.id] if is_evidence else [], "")
+        # Without the instruction's fields the withdrawal cannot be restored.
+        paid_ids = [report.id] if is_evidence_of_payout else []
+        await payouts.lost_payouts.record(custodian, paid_ids, "")
     else:
-        lost, fee = _reported(books, name, report.id, report), cash_bound(report.fee, "fee")
-        amount = cash_bound(cash_text(lost.amount + fee), "amount")
+        restored = _payment_from_report(books, custodian, report.id, report)
+        fee = cash_bound(report.fee, "fee")
+        # The report has the net amount. The round trip through text checks the sum's range.
+        amount = cash_bound(cash_text(restored.amount + fee), "amount")
         state = FAILED if report.status == FAILED else UNKNOWN
-        await suspect_rollback(lost.asset)
-        await books.change(lost, kind=WITHDRAWAL, state=state, amount=amount, fee=fee)
-        await books.ctx.notice(f"withdrawal {report.id} was restored from a report of {name}")
-    one = await books.get(report.id)
-    if (report.status, one.state) == (FAILED, COMPLETED):
+        await suspect_rollback(restored.asset)
+        await books.change(restored, kind=WITHDRAWAL, state=state, amount=amount, fee=fee)
+        await books.ctx.notice(f"withdrawal {report.id} was restored from a report of {custodian}")
+    withdrawal = await books.get(report.id)
+    if report.status == FAILED and withdrawal.state == COMPLETED:
         await books.ctx.notice(
-            f"{name} reports the completed withdrawal {one.id} as failed. "
-            f"Unless the money is reported as a deposit, refund {one.owner} with "
-            f"`exctl funding settle {one.id} failed --note TEXT`"
+            f"{custodian} reports the completed withdrawal {withdrawal.id} as failed. "
+            f"Unless the money is reported as a deposit, refund {withdrawal.owner} with "
+            f"`exctl funding settle {withdrawal.id} failed --note TEXT`"
         )
     return await payouts.apply(report)
 
 
-def _reported(
-    books: Books, name: str, key: str, report: DepositReport | WithdrawalReport
+def _payment_from_report(
+    books: Books, custodian: str, key: str, report: DepositReport | WithdrawalReport
 ) -> Payment:
+    """A new, unstored deposit with a report's fields. For a withdrawal, the caller sets `kind`."""
     terms = terms_of(books.ctx.records, report.asset)
-    _require_custodian(terms.custodian, name, terms.asset)
-    if not report.account.partition("/")[2]:
+    _require_custodian(terms.custodian, custodian, terms.asset)
+    _, _, account_name = report.account.partition("/")
+    if not account_name:
         raise invalid("account", f"{report.account!r} must be MEMBER/ACCOUNT")
-    if not (amount := cash_bound(report.amount, "amount")):
+    amount = cash_bound(report.amount, "amount")
+    if not amount:
         raise invalid("amount", "must be above 0")
     owner = named_owner(books.ctx, report.account)
     return Payment(
-        key,
-        DEPOSIT,
-        *owner,
-        terms.asset,
-        amount,
-        custodian=name,
+        id=key,
+        kind=DEPOSIT,
+        member=owner.member,
+        account=owner.account,
+        account_id=owner.account_id,
+        asset=terms.asset,
+        amount=amount,
+        custodian=custodian,
         network=terms.network,
         address=report.address,
     )
 
 
-def _require_custodian(expected: str, name: str, what: str) -> None:
-    if name != expected:
-        raise ClientFault("NOT_YOURS", f"{name} is not the custodian of {what}")
+def _require_custodian(expected: str, sender: str, subject: str) -> None:
+    if sender != expected:
+        raise ClientFault("NOT_YOURS", f"{sender} is not the custodian of {subject}")

@@ -9,11 +9,13 @@ import msgspec
 
 from exchange.config.node_config import Positive
 
-MANUAL, SANDBOX = "manual", "sandbox"
+# The names of the built-in custodians.
+MANUAL = "manual"
+SANDBOX = "sandbox"
 
 
 class CustodianConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A wallet or bank that speaks the custody interface.
+    """Settings of one custodian: a wallet or bank that speaks the custody interface.
 
     Attributes:
         name: by which assets and its callbacks refer to it.
@@ -27,7 +29,7 @@ class CustodianConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Deposits, withdrawals and the proof of liabilities.
+    """Settings of the funding service: deposits, withdrawals and the proof of liabilities.
 
     Attributes:
         database: SQLAlchemy URL; "" = SQLite in the data directory.
@@ -58,10 +60,11 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     confirm_start: bool = False
 
     def __post_init__(self) -> None:
-        taken = {MANUAL, SANDBOX}
-        for one in self.custodians:
-            if one.name in taken or not re.fullmatch(r"[a-z0-9_-]{1,32}", one.name):
+        used_names = {MANUAL, SANDBOX}
+        for custodian in self.custodians:
+            name = custodian.name
+            if name in used_names or not re.fullmatch(r"[a-z0-9_-]{1,32}", name):
                 raise ValueError(
-                    f"custodian {one.name!r} needs an unused name of up to 32 of a-z 0-9 _ -"
+                    f"custodian {name!r} needs an unused name of up to 32 of a-z 0-9 _ -"
                 )
-            taken.add(one.name)
+            used_names.add(name)

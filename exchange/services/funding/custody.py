@@ -1,4 +1,7 @@
-"""The custody interface and its automatic adapters. For the manual custodian, staff act instead."""
+"""The custody interface: its messages, the HTTP client of a wallet or bank, and the sandbox.
+
+The manual custodian has no class here, because staff act in its place.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ WithdrawalId = Annotated[str, msgspec.Meta(pattern=r"^W[0-9a-f]{24}\Z")]
 
 
 class Address(msgspec.Struct, frozen=True):
-    """Where an account's deposits go."""
+    """The address and memo to which a customer sends deposits."""
 
     address: Text
     memo: Text = ""
@@ -47,18 +50,24 @@ class Balance(msgspec.Struct, frozen=True):
 
 
 class _BalanceAnswer(msgspec.Struct, frozen=True):
+    """A custodian's JSON response to `balance.get`, with amounts as decimal text."""
+
     balance: Annotated[str, msgspec.Meta(max_length=200, pattern=r"\d")]
     costs: Text = "0"
 
 
-class _Answer(msgspec.Struct, frozen=True, kw_only=True):
-    """`recent`: the last withdrawals that a custodian was sent and has not failed, newest first."""
+class _RecentWithdrawals(msgspec.Struct, frozen=True, kw_only=True):
+    """The optional part of a custodian's response about a withdrawal: its recent withdrawal ids.
+
+    Attributes:
+        recent: the last withdrawals that it was sent and has not failed, newest first.
+    """
 
     recent: tuple[WithdrawalId, ...] | None = None
 
 
-class Outcome(_Answer, frozen=True):
-    """How a withdrawal stands at the custodian. `absent`: it has never received this id."""
+class Outcome(_RecentWithdrawals, frozen=True):
+    """A withdrawal's status at its custodian. `absent` means that it never received this id."""
 
     id: WithdrawalId
     status: Literal["absent", "pending", "completed", "failed"]
@@ -67,7 +76,10 @@ class Outcome(_Answer, frozen=True):
 
 
 class WithdrawalReport(Outcome, frozen=True, tag="withdrawal"):
-    """A callback. With the instruction's fields it also restores a lost withdrawal."""
+    """The body of a custodian's callback about a withdrawal.
+
+    If it repeats the fields of the payout instruction, it can restore a lost withdrawal.
+    """
 
     account: Text = ""
     asset: Text = ""
@@ -77,7 +89,10 @@ class WithdrawalReport(Outcome, frozen=True, tag="withdrawal"):
 
 
 class DepositReport(msgspec.Struct, frozen=True, tag="deposit"):
-    """A callback. `reference` is unique among the custodian's deposits of the asset."""
+    """The body of a custodian's callback about a deposit.
+
+    `reference` is unique among the custodian's deposits of the asset.
+    """
 
     reference: Text
     account: Text
@@ -90,7 +105,7 @@ class DepositReport(msgspec.Struct, frozen=True, tag="deposit"):
 
 
 class CustodyUnavailable(NotServing):
-    """A custodian gave no usable answer. It may still have acted."""
+    """The error for a call to a custodian that answer no usable answer. It may still have acted."""
 
     def __init__(self, name: str, why: str, http_status: int = 0) -> None:
         super().__init__("CUSTODY_UNAVAILABLE", f"custodian {name} gave no usable answer: {why}")
@@ -98,23 +113,33 @@ class CustodyUnavailable(NotServing):
 
 
 class Custodian(Protocol):
-    """A wallet or bank. Every call may be repeated, and may raise CustodyUnavailable."""
+    """The interface of an automatic custodian: a wallet or bank that holds customers' money.
+
+    Every call may be repeated, and may raise CustodyUnavailable.
+    """
 
     async def address(self, owner: str, asset: str, network: str) -> Address:
         """The deposit address of MEMBER/ACCOUNT."""
 
     async def withdrawal(self, verb: Verb, payment: Payment) -> Outcome:
-        """Pay once per id, look an id up, or bar it for good unless it is paid."""
+        """Send an instruction about a withdrawal.
+
+        `send` pays once per id, `status` looks the id up, and `cancel` bars it for good unless it
+        is paid.
+        """
 
     async def balance(self, asset: str, network: str) -> Balance | None:
-        """The holding, or None if it reports none.
+        """What the custodian holds of an asset, or None if it reports no balances.
 
         A custodian written for 0.3.0 may also fail on this instruction every time.
         """
 
 
 class Sandbox:
-    """Play money. An address that starts with `fail` fails, and one with `stuck` stays pending."""
+    """A simulated custodian with play money.
+
+    A withdrawal to an address that starts with `fail` fails, and one with `stuck` stays pending.
+    """
 
     async def address(self, owner: str, asset: str, network: str) -> Address:
         """An address that no network accepts."""
@@ -136,22 +161,23 @@ class Sandbox:
 
 
 class HttpCustodian:
-    """Posts signed JSON instructions to one URL."""
+    """The HTTP client of a custodian. Posts signed JSON instructions to one URL."""
 
     def __init__(self, name: str, url: str, signer: Signer, http: aiohttp.ClientSession) -> None:
         check_url(url)
         self.signer = signer
-        self._name, self._url, self._http = name, url, http
+        self._name = name
+        self._url = url
+        self._http = http
 
     async def address(self, owner: str, asset: str, network: str) -> Address:
-        """Ask for an address."""
         return await self._post(
             Address, type="address.get", account=owner, asset=asset, network=network
         )
 
     async def withdrawal(self, verb: Verb, payment: Payment) -> Outcome:
-        """Only `send` carries the terms, so no other instruction can be mistaken for it."""
-        terms = {
+        """Only `send` carries the payout's details, so no other instruction can be taken for it."""
+        details = {
             "account": payment.owner,
             "asset": payment.asset,
             "network": payment.network,
@@ -160,18 +186,22 @@ class HttpCustodian:
             "address": payment.address,
             "memo": payment.memo,
         }
-        fields = terms if verb == "send" else {}
+        fields = details if verb == "send" else {}
         outcome = await self._post(Outcome, type=f"withdrawal.{verb}", id=payment.id, **fields)
         if outcome.id != payment.id or (outcome.status == "absent" and verb != "status"):
-            why = f"{outcome.id} {outcome.status} does not answer withdrawal.{verb} {payment.id}"
-            raise CustodyUnavailable(self._name, why)
+            reason = f"{outcome.id} {outcome.status} does not answer withdrawal.{verb} {payment.id}"
+            raise CustodyUnavailable(self._name, reason)
         return outcome
 
     async def balance(self, asset: str, network: str) -> Balance | None:
-        """Ask for the holding. A bank account's may be negative."""
+        """Ask for the balance of an asset. A bank account's may be negative."""
         try:
-            got = await self._post(_BalanceAnswer, type="balance.get", asset=asset, network=network)
-            return Balance(cash_amount(got.balance, "balance"), cash_bound(got.costs, "costs"))
+            answer = await self._post(
+                _BalanceAnswer, type="balance.get", asset=asset, network=network
+            )
+            return Balance(
+                cash_amount(answer.balance, "balance"), cash_bound(answer.costs, "costs")
+            )
         except CustodyUnavailable as error:
             if error.http_status in UNKNOWN_INSTRUCTION:
                 return None
@@ -179,8 +209,9 @@ class HttpCustodian:
         except ClientFault as error:
             raise CustodyUnavailable(self._name, error.message) from error
 
-    async def _post(self, kind: type[T], **fields: str) -> T:
-        body, answer = msgspec.json.encode(fields), b""
+    async def _post(self, answer_type: type[T], **fields: str) -> T:
+        body = msgspec.json.encode(fields)
+        answer = b""
         headers = {
             "content-type": "application/json",
             **self.signer.headers(uuid.uuid4().hex, body),
@@ -192,9 +223,10 @@ class HttpCustodian:
                 if response.status not in range(200, 300):
                     raise CustodyUnavailable(self._name, f"HTTP {response.status}", response.status)
                 async for chunk in response.content.iter_any():
-                    if len(answer := answer + chunk) > ANSWER_BYTES_MAX:
+                    answer += chunk
+                    if len(answer) > ANSWER_BYTES_MAX:
                         raise CustodyUnavailable(self._name, f"over {ANSWER_BYTES_MAX} bytes")
-            return msgspec.json.decode(answer, type=kind)
+            return msgspec.json.decode(answer, type=answer_type)
         except msgspec.DecodeError as error:
             raise CustodyUnavailable(self._name, f"{error!s:.200}") from error
         except TimeoutError:
@@ -204,15 +236,19 @@ class HttpCustodian:
         except aiohttp.ClientConnectionError:
             raise CustodyUnavailable(self._name, "it is down or unreachable") from None
         except (aiohttp.ClientError, OSError, ValueError, RecursionError) as error:
-            raise CustodyUnavailable(self._name, type(error).__name__) from None  # hides the URL
+            # Only the error's type is shown, because its text may contain the URL.
+            raise CustodyUnavailable(self._name, type(error).__name__) from None
 
 
 def open_custodians(ctx: Context[Config]) -> dict[str, Custodian]:
-    """The automatic custodians of the configuration. Raises OperatorFault."""
-    found: dict[str, Custodian] = {SANDBOX: Sandbox()} if ctx.config.sandbox else {}
-    for one in ctx.config.custodians:
-        signer = Signer(read_bytes(ctx.path(one.secret_file)).decode(errors="replace"))
+    """The automatic custodians of the configuration, by name. Raises OperatorFault."""
+    custodians: dict[str, Custodian] = {}
+    if ctx.config.sandbox:
+        custodians[SANDBOX] = Sandbox()
+    for settings in ctx.config.custodians:
+        secret = read_bytes(ctx.path(settings.secret_file))
+        signer = Signer(secret.decode(errors="replace"))
         http = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(TIMEOUT_S))
         ctx.cleanup.push_async_callback(http.close)
-        found[one.name] = HttpCustodian(one.name, one.url, signer, http)
-    return found
+        custodians[settings.name] = HttpCustodian(settings.name, settings.url, signer, http)
+    return custodians

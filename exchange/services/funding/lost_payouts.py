@@ -1,8 +1,8 @@
-"""Stops all payouts while a custodian has made one that the venue has not booked.
+"""Detects lost payouts: withdrawals that a custodian has paid, but that the venue has not booked.
 
-The evidence is the payout's id, which no deposit can net out and no clock affects. An automatic
-custodian lists its newest ids before each hand-over; a bank's come from its statements and from
-the payer who claims a withdrawal.
+All payouts are stopped while there is one. The evidence is the payout's id, which no deposit can
+net out and no clock affects. An automatic custodian lists its newest ids before each hand-over. A
+bank's ids come from its statements, and from the staff member who claims a withdrawal.
 """
 
 from __future__ import annotations
@@ -22,40 +22,48 @@ from exchange.services.funding.payment import COMPLETED, NEVER_SENT, Payment
 from exchange.services.funding.schema import PAYMENTS
 
 UNLISTED = "unlisted/"
-"""In MARKS, before the name of a custodian that does not list its recent withdrawals."""
+"""The key prefix, in MARKS, of a custodian that does not list its recent withdrawals."""
 RECENT_MAX = 1000
 TYPO_SIMILARITY = 0.8
-"""Of 25 characters, 20 agree. Two random ids have about 10 in common."""
+"""An id is a typo of another if 20 of 25 characters agree. Two random ids share about 10."""
 
 
 class LostPayouts:
-    """`note`, `check_last_paid` and `update` run inside `Books.exclusively`."""
+    """Finds withdrawals that a custodian paid but the venue has not booked, and stops all payouts.
+
+    `record`, `check_last_paid` and `update` run inside `Books.exclusively`.
+    """
 
     def __init__(self, books: Books, pause: ForkPause) -> None:
-        self._books, self._ctx, self._pause = books, books.ctx, pause
+        self._books = books
+        self._ctx = books.ctx
+        self._pause = pause
 
-    def in_force(self) -> list[str]:
-        """The ids that are neither booked nor released."""
+    def stopped_ids(self) -> list[str]:
+        """The ids of the lost payouts that are neither booked nor released."""
         return [key for key, record in self._ctx.records.items(LOST_PAYOUTS) if record.value]
 
-    async def unnoted(self, paid: Sequence[str]) -> list[str]:
-        """Those of a custodian's payouts that the venue has neither sent nor noted as lost."""
-        return [
-            x for x in await self._unsent(paid) if not self._ctx.records.version(LOST_PAYOUTS, x)
-        ]
+    async def unrecorded(self, paid_ids: Sequence[str]) -> list[str]:
+        """The ids of a custodian's payouts that the venue has neither sent nor recorded as lost."""
+        unsent_ids = await self._unsent(paid_ids)
+        return [key for key in unsent_ids if not self._ctx.records.version(LOST_PAYOUTS, key)]
 
-    async def note(self, custodian: str, paid: Sequence[str], asset: str) -> bool:
+    async def record(self, custodian: str, paid_ids: Sequence[str], asset: str) -> bool:
         """Pause withdrawals and log a stop for each newly lost payout. True if there is one."""
-        if lost := await self.unnoted(paid):
-            await self._pause.on_unsent_payout(custodian, lost[0], asset)
-            for key in await self._unsent(lost):  # the pause makes the open ones `unknown`
-                await self._ctx.put_record(LOST_PAYOUTS, key, custodian.encode())
-            await self.update()
-        return bool(lost)
+        lost_ids = await self.unrecorded(paid_ids)
+        if not lost_ids:
+            return False
+        await self._pause.on_unsent_payout(custodian, lost_ids[0], asset)
+        # The pause makes the open withdrawals `unknown`, and those need no stop.
+        for key in await self._unsent(lost_ids):
+            await self._ctx.put_record(LOST_PAYOUTS, key, custodian.encode())
+        await self.update()
+        return True
 
-    async def note_listing(self, custodian: str, *, is_listing: bool | None) -> None:
+    async def record_listing(self, custodian: str, *, is_listing: bool | None) -> None:
         """Log for `exctl doctor` whether a custodian lists its recent withdrawals, if known."""
-        ctx, key = self._ctx, UNLISTED + custodian
+        ctx = self._ctx
+        key = UNLISTED + custodian
         is_marked = bool(ctx.records.version(MARKS, key))
         if is_listing is False and not is_marked:
             await ctx.put_record(MARKS, key, b"")
@@ -64,17 +72,17 @@ class LostPayouts:
             await ctx.home.sync()
 
     async def check_last_paid(self, claimed: Payment, last_paid: str) -> bool:
-        """Take in the newest payout that a payer sees at the bank. True if that is newly lost.
+        """Check the newest payout that a staff payer sees at the bank. True if it is newly lost.
 
-        Raises ClientFault. An approved withdrawal counts as lost, even the claimed one itself:
-        that is just what a lost claim leaves behind.
+        Raises ClientFault. An approved withdrawal counts as lost, even the claimed one itself,
+        because that is the state in which a lost claim leaves it.
         """
-        place = {"kind": WITHDRAWAL, "asset": claimed.asset, "custodian": claimed.custodian}
-        if key := withdrawal_id_in(last_paid):
-            await self.refuse_typo(key, claimed.asset, "last_paid")
-            return await self.note(claimed.custodian, [key], claimed.asset)
+        same_payouts = {"kind": WITHDRAWAL, "asset": claimed.asset, "custodian": claimed.custodian}
+        if paid_id := withdrawal_id_in(last_paid):
+            await self.refuse_typo(paid_id, claimed.asset, "last_paid")
+            return await self.record(claimed.custodian, [paid_id], claimed.asset)
         if last_paid:
-            if not await self._books.where(reference=last_paid, **place):
+            if not await self._books.where(reference=last_paid, **same_payouts):
                 raise invalid(
                     "last_paid",
                     f"no payout of {claimed.asset} has the reference {last_paid!r}; give the "
@@ -82,8 +90,8 @@ class LostPayouts:
                     "payout, pay nothing and pause withdrawals",
                 )
         elif self._ctx.config.confirm_start:
-            paid = PAYMENTS.select().filter_by(state=COMPLETED, **place).limit(1)
-            if await self._books.store.rows(paid):
+            any_completed = PAYMENTS.select().filter_by(state=COMPLETED, **same_payouts).limit(1)
+            if await self._books.store.rows(any_completed):
                 raise invalid(
                     "last_paid",
                     f"is required; give the payment id or reference of the newest payout of "
@@ -92,53 +100,59 @@ class LostPayouts:
         return False
 
     async def refuse_typo(self, key: str, asset: str, field: str) -> None:
-        """Ids are random, so of two that are nearly equal, one is mistyped."""
+        """Refuse an id that nearly equals a known one. Ids are random, so one is mistyped."""
         withdrawals = PAYMENTS.select().filter_by(kind=WITHDRAWAL, asset=asset)
         newest = withdrawals.order_by(PAYMENTS.c.number.desc()).limit(RECENT_MAX)
-        recent = [row.id for row in await self._books.store.rows(newest)]
-        if key in recent:
+        recent_ids = [row.id for row in await self._books.store.rows(newest)]
+        if key in recent_ids:
             return
-        stopped = self.in_force()
-        if close := _nearest(key, recent):
-            release = f" If that is the same payout, run `exctl funding release {key}`."
-            advice = release if key in stopped else ""
-            raise invalid(field, f"no payout has the id {key}; did you mean {close}?{advice}")
-        if key not in stopped and (close := _nearest(key, stopped)):
+        stopped_ids = self.stopped_ids()
+        if similar := _similar_id(key, recent_ids):
+            advice = ""
+            if key in stopped_ids:
+                advice = f" If that is the same payout, run `exctl funding release {key}`."
+            raise invalid(field, f"no payout has the id {key}; did you mean {similar}?{advice}")
+        if key not in stopped_ids and (similar := _similar_id(key, stopped_ids)):
             raise invalid(
                 field,
-                f"{key} is nearly {close}, which has a stop, so one of them is mistyped. Look it "
-                f"up at the bank; if the stop is wrong, run `exctl funding release {close}`",
+                f"{key} is nearly {similar}, which has a stop, so one of them is mistyped. Look it "
+                f"up at the bank; if the stop is wrong, run `exctl funding release {similar}`",
             )
 
     async def update(self) -> None:
         """End the stops of the payouts that are booked by now, and raise or clear the alarm."""
-        ctx, stopped = self._ctx, self.in_force()
-        left = await self._unsent(stopped)
-        for key in sorted(set(stopped) - set(left)):
+        ctx = self._ctx
+        stopped_ids = self.stopped_ids()
+        unbooked_ids = await self._unsent(stopped_ids)
+        for key in sorted(set(stopped_ids) - set(unbooked_ids)):
             await ctx.home.client.delete_record(LOST_PAYOUTS, key)
             await ctx.home.sync()
         text = (
-            f"all payouts are stopped, since the venue has not booked the paid withdrawals "
-            f"{some_of(left)}. Settle as completed those that `exctl withdrawal list` has. For the "
-            f"others, have their custodian repeat its reports, or {BY_HAND}"
+            "all payouts are stopped, since the venue has not booked the paid withdrawals "
+            f"{some_of(unbooked_ids)}. Settle as completed those that `exctl withdrawal list` has. "
+            f"For the others, have their custodian repeat its reports, or {BY_HAND}"
         )
-        ctx.alarm("lost-payouts", text if left else "")
+        ctx.alarm("lost-payouts", text if unbooked_ids else "")
 
     async def keep_watching(self) -> None:
-        """Until cancelled."""
+        """Keep the stops and their alarm up to date, until cancelled."""
         while True:
             try:
-                if self.in_force() or "lost-payouts" in self._ctx.alarms:
+                if self.stopped_ids() or "lost-payouts" in self._ctx.alarms:
                     await self._books.exclusively(self.update)
             except ClientError as error:
                 self._ctx.alarm("lost-payouts", f"a stop has not ended yet: {error.message}")
             await asyncio.sleep(RETRY_S)
 
     async def _unsent(self, keys: Sequence[str]) -> list[str]:
-        known = await self._books.where(PAYMENTS.c.id.in_(keys)) if keys else []
-        sent = {one.id for one in known if one.state not in NEVER_SENT}
-        return [key for key in keys if key not in sent]
+        """The ids of which the venue has no payment, or one that it never handed over."""
+        if not keys:
+            return []
+        stored = await self._books.where(PAYMENTS.c.id.in_(keys))
+        sent_ids = {payment.id for payment in stored if payment.state not in NEVER_SENT}
+        return [key for key in keys if key not in sent_ids]
 
 
-def _nearest(key: str, known: list[str]) -> str:
-    return "".join(get_close_matches(key, known, n=1, cutoff=TYPO_SIMILARITY))
+def _similar_id(key: str, candidates: list[str]) -> str:
+    matches = get_close_matches(key, candidates, n=1, cutoff=TYPO_SIMILARITY)
+    return matches[0] if matches else ""

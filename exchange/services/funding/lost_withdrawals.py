@@ -1,4 +1,4 @@
-"""Books a paid withdrawal of which the venue has no record, on the word of staff."""
+"""`exctl funding book-lost`: staff book a paid withdrawal of which the venue has no record."""
 
 from __future__ import annotations
 
@@ -26,60 +26,71 @@ _NOT_LOST = "the venue has it already; if it is not completed, use `exctl fundin
 
 
 async def book(payouts: Payouts, request: pb.BookLostWithdrawalRequest, by: str) -> Payment:
-    """Debit the account and the custodian in one step. Runs inside `Books.exclusively`."""
+    """Debit the account and the custodian in one step. Runs inside `books.exclusively`."""
     step = staff_step(request.request_id, "book", by)
     lost = await _checked_withdrawal(payouts, request)
-    known = await payouts.books.find(lost.id)
-    if known and known.last_request == step["last_request"]:
-        return known
-    if known:
-        raise known.conflict(_NOT_LOST)
-    await _refuse_repeat(payouts, request, lost)
+    stored = await payouts.books.find(lost.id)
+    if stored:
+        is_retry = stored.last_request == step["last_request"]
+        if is_retry:
+            return stored
+        raise stored.conflict(_NOT_LOST)
+    await _check_duplicates(payouts, request, lost)
     booked = await payouts.books.change(lost, is_unnoticed=True, **step)
-    await payouts.lost.update()
+    await payouts.lost_payouts.update()
     return booked
 
 
 async def sentence(payouts: Payouts, request: pb.BookLostWithdrawalRequest) -> str:
-    """What a second approver reads. Raises ClientFault."""
+    """The summary of the booking that a second approver reads. Raises ClientFault."""
     lost = await _checked_withdrawal(payouts, request)
-    for known in await payouts.books.where(id=lost.id):
-        raise known.conflict(_NOT_LOST)
-    doubt = await _refuse_repeat(payouts, request, lost)
+    stored = await payouts.books.where(id=lost.id)
+    if stored:
+        raise stored[0].conflict(_NOT_LOST)
+    doubt = await _check_duplicates(payouts, request, lost)
     terms = terms_of(payouts.books.ctx.records, lost.asset)
-    named = f"as withdrawal {lost.id}" if request.id else "without a payment id"
-    warning = doubt and f" Warning: {doubt}."
+    paid_as = f"as withdrawal {lost.id}" if request.id else "without a payment id"
+    warning = f" Warning: {doubt}." if doubt else ""
     return (
         f"Debit {lost.owner} with {terms.text(lost.net)} that custodian {lost.custodian} has paid "
-        f"{named}, and a fee of {terms.text(lost.fee)}. This may overdraw the account.{warning}"
+        f"{paid_as}, and a fee of {terms.text(lost.fee)}. This may overdraw the account.{warning}"
     )
 
 
-async def _refuse_repeat(
+async def _check_duplicates(
     payouts: Payouts, request: pb.BookLostWithdrawalRequest, lost: Payment
 ) -> str:
-    """Names the withdrawals that may be the same payout; refuses unless the request denies that.
+    """Refuse a payout that may be on record already, unless the request confirms that it is not.
 
-    It does so with the id of the newest equal one. A booking becomes the newest itself, so the
-    same confirmation never serves twice.
+    The request confirms that with the id of the newest withdrawal of the same amount. The booking
+    then becomes the newest itself, so the same confirmation never serves twice.
+
+    Returns a warning that names the possible duplicates, or "" if there are none.
     """
-    own = await payouts.books.where(kind=WITHDRAWAL, account_id=lost.account_id, asset=lost.asset)
-    equal = [one for one in own if one.net == lost.net and one.state not in UNDONE]
-    # A payout that quotes an id can only be one that staff have booked without that id.
-    suspects = [one.id for one in equal if one.note in FIXED_NOTES or not request.id.strip()]
-    if not suspects:
+    withdrawals = await payouts.books.where(
+        kind=WITHDRAWAL, account_id=lost.account_id, asset=lost.asset
+    )
+    same_amount = [
+        other for other in withdrawals if other.net == lost.net and other.state not in UNDONE
+    ]
+    # A payout that quotes an id can only duplicate one that staff have booked without that id.
+    quotes_id = bool(request.id.strip())
+    suspect_ids = [other.id for other in same_amount if other.note in FIXED_NOTES or not quotes_id]
+    if not suspect_ids:
         return ""
     doubt = (
-        f"this payout may be on record as {some_of(suspects)}; the open or completed withdrawals "
-        f"of {cash_text(lost.net)} {lost.asset} by {lost.owner} number {len(equal)}"
+        f"this payout may be on record as {some_of(suspect_ids)}; the open or completed "
+        f"withdrawals of {cash_text(lost.net)} {lost.asset} by {lost.owner} number "
+        f"{len(same_amount)}"
     )
-    if withdrawal_id_in(request.differs_from.strip()) == equal[-1].id:
+    newest_id = same_amount[-1].id
+    if withdrawal_id_in(request.differs_from.strip()) == newest_id:
         return doubt
     raise ClientFault(
         "CONFLICT",
         f"{doubt}. If it is on record, book nothing: settle an open withdrawal as completed (if "
         "that is refused, approve and claim it first, without paying), and release the payout's "
-        f"id if that has a stop. If it is not, add `--differs-from {equal[-1].id}`",
+        f"id if that has a stop. If it is not, add `--differs-from {newest_id}`",
     )
 
 
@@ -94,32 +105,36 @@ async def _checked_withdrawal(payouts: Payouts, request: pb.BookLostWithdrawalRe
     if not paid:
         raise invalid("net_amount", "must be above 0; give what the custodian has paid")
     fee = terms.checked_amount(request.fee, "fee") if request.fee else terms.withdrawal_fee
-    key = await _checked_id(payouts, request, terms)
-    stop = ctx.records.get(LOST_PAYOUTS, key)
-    payer = stop.value.decode(errors="replace") if stop else ""
+    withdrawal_id = await _checked_id(payouts, request, terms)
+    stop = ctx.records.get(LOST_PAYOUTS, withdrawal_id)
+    reporting_custodian = stop.value.decode(errors="replace") if stop else ""
     return Payment(
-        key,
-        WITHDRAWAL,
-        *owner,
-        terms.asset,
+        id=withdrawal_id,
+        kind=WITHDRAWAL,
+        member=owner.member,
+        account=owner.account,
+        account_id=owner.account_id,
+        asset=terms.asset,
         amount=cash_bound(cash_text(paid + fee), "net_amount"),
         fee=fee,
         state=COMPLETED,
-        custodian=payer or terms.custodian,
+        custodian=reporting_custodian or terms.custodian,
         network=terms.network,
         note=BOOKED_LATE,
     )
 
 
 async def _checked_id(payouts: Payouts, request: pb.BookLostWithdrawalRequest, terms: Terms) -> str:
-    """The id keeps a payout from being booked again when a statement or a callback names it."""
-    if not (given := line(request.id, "id")):
+    """The id to book under. It prevents a second booking when a statement or callback names it."""
+    typed_id = line(request.id, "id")
+    if not typed_id:
         if terms.custodian != MANUAL:
             raise invalid("id", f"is required; take it from custodian {terms.custodian}")
-        if stopped := payouts.lost.in_force():
+        if stopped := payouts.lost_payouts.stopped_ids():
             raise invalid("id", f"is required until {stopped[0]} is booked, which may be this one")
         return payment_id(WITHDRAWAL, "lost", request.request_id)
-    if not (key := withdrawal_id_in(given)):
-        raise invalid("id", f"{given[:50]!r} is not a W with 24 hex digits; give the payment id")
-    await payouts.lost.refuse_typo(key, terms.asset, "id")
-    return key
+    withdrawal_id = withdrawal_id_in(typed_id)
+    if not withdrawal_id:
+        raise invalid("id", f"{typed_id[:50]!r} is not a W with 24 hex digits; give the payment id")
+    await payouts.lost_payouts.refuse_typo(withdrawal_id, terms.asset, "id")
+    return withdrawal_id

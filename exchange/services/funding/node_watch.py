@@ -1,7 +1,7 @@
-"""Tells a start of the whole venue from a restart of the funding service.
+"""Distinguishes a restart of the whole venue from a restart of the funding service alone.
 
-The log names the processes of the home shard's data nodes. While one of them has run without a
-break, the log cannot have been replaced by an older copy, on disk or in memory.
+The log records the start times of the home shard's data nodes. While one of those nodes has run
+without a break, the log cannot have been replaced by an older copy, on disk or in memory.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ ANSWER_S = 2.0
 
 
 async def running_nodes(ctx: Context[Any]) -> set[bytes]:
-    """Since when each data node that answers has run without a break."""
-    answers = await asyncio.gather(*(_start_time(ctx, client) for client in ctx.node_clients))
-    return set(filter(None, answers))
+    """The time since which each data node that answers has run without a break."""
+    start_times = await asyncio.gather(*(_start_time(ctx, client) for client in ctx.node_clients))
+    return {start_time for start_time in start_times if start_time}
 
 
 def logged_nodes(ctx: Context[Any]) -> set[bytes]:
-    """What `log_nodes` wrote last."""
+    """The nodes' start times that `log_nodes` wrote last."""
     record = ctx.records.get(MARKS, NODES)
     return set(record.value.split()) if record else set()
 
@@ -41,11 +41,15 @@ async def forget_nodes(ctx: Context[Any]) -> None:
 
 
 async def _start_time(ctx: Context[Any], client: AsyncClient) -> bytes:
+    """When a data node started or last resumed, as digits. Empty for any other or a silent node."""
     try:
         async with asyncio.timeout(ANSWER_S):
-            own = (await client.status()).nodes[0]
+            status = await client.status()
     except (ClientError, TimeoutError) as error:
         ctx.log.info("node %s gave no start time: %r", client.endpoints[0], error)
         return b""
-    started_ns = own.resume_time.ToNanoseconds() or own.start_time.ToNanoseconds()
-    return b"%d" % started_ns if started_ns and own.kind in {"", "data"} else b""
+    node = status.nodes[0]  # The node that answers is listed first.
+    started_ns = node.resume_time.ToNanoseconds() or node.start_time.ToNanoseconds()
+    if started_ns and node.kind in {"", "data"}:
+        return b"%d" % started_ns
+    return b""

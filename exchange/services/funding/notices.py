@@ -12,7 +12,8 @@ from exchange.services.funding.books import Books
 from exchange.services.funding.payment import OPEN, REVERSED, Payment, from_row
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
 
-SCAN_S, RETRY_S = 1.0, 15.0
+SCAN_S = 1.0
+RETRY_S = 15.0
 BATCH = 100
 REVERSAL_TEXT = (
     "The credit was taken back. Cover any debt, then ask the exchange to allow withdrawals."
@@ -21,20 +22,20 @@ WARNING = "If that was not you, reset your password and contact support at once.
 
 
 async def send_notices(books: Books) -> None:
-    """Pass on what is due until cancelled. Payments do not wait for it."""
-    problem = ""
+    """Send the notices that are due, until cancelled. Payments do not wait for them."""
+    failure_reason = ""
     while True:
         try:
-            await _send_due(books)
-            problem = ""
+            await _send_due_notices(books)
+            failure_reason = ""
         except ClientError as error:
-            if error.reason != problem:
+            if error.reason != failure_reason:
                 books.ctx.log.warning("notices of payments wait: %s", error.message)
-            problem = error.reason
-        await asyncio.sleep(RETRY_S if problem else SCAN_S)
+            failure_reason = error.reason
+        await asyncio.sleep(RETRY_S if failure_reason else SCAN_S)
 
 
-async def _send_due(books: Books) -> None:
+async def _send_due_notices(books: Books) -> None:
     store = books.store
     for row in await store.rows(ADDRESSES.select().filter_by(is_unnoticed=True).limit(BATCH)):
         member, _, account = row.owner.partition("/")
@@ -50,33 +51,44 @@ async def _send_due(books: Books) -> None:
         await store.execute(ADDRESSES.update().filter_by(id=row.id).values(is_unnoticed=False))
     due = PAYMENTS.select().filter_by(is_unnoticed=True, is_unbooked=False)
     for row in await store.rows(due.where(PAYMENTS.c.account_id != 0).limit(BATCH)):
-        await books.ctx.client.call(_notice(from_row(row)))
-        sent = PAYMENTS.update().filter_by(id=row.id, state=row.state).values(is_unnoticed=False)
-        await store.execute(sent)
+        await books.ctx.client.call(_payment_notice(from_row(row)))
+        # If the state has changed meanwhile, the new state's notice stays due.
+        update_if_unchanged = PAYMENTS.update().filter_by(id=row.id, state=row.state)
+        await store.execute(update_if_unchanged.values(is_unnoticed=False))
 
 
-def _notice(one: Payment) -> SendNoticeRequest:
-    is_request = one.kind == WITHDRAWAL and one.state in OPEN
-    step = "requested" if is_request else "in review" if one.state in OPEN else one.state
-    amount = cash_text(one.amount)
+def _payment_notice(payment: Payment) -> SendNoticeRequest:
+    is_withdrawal_request = payment.kind == WITHDRAWAL and payment.state in OPEN
+    if is_withdrawal_request:
+        status = "requested"
+    elif payment.state in OPEN:
+        status = "in review"
+    else:
+        status = payment.state
+    amount = cash_text(payment.amount)
     details = {
-        "Account": one.owner,
-        "Id": one.id,
-        "Address": one.address,
-        "Reference": one.reference,
-        "Note": one.note,
+        "Account": payment.owner,
+        "Id": payment.id,
+        "Address": payment.address,
+        "Reference": payment.reference,
+        "Note": payment.note,
     }
     lines = [f"{label}: {value}" for label, value in details.items() if value]
-    if one.state == REVERSED:
+    if payment.state == REVERSED:
         lines += ["", REVERSAL_TEXT]
-    again = f"/{one.bookings}" if one.kind != WITHDRAWAL and one.bookings > 1 else ""
+    if is_withdrawal_request:
+        lines += ["", WARNING]
+    notice_id = f"{payment.id}/{status.replace(' ', '-')}"
+    if payment.kind != WITHDRAWAL and payment.bookings > 1:
+        # After a reversal, a deposit can reach the same state again.
+        notice_id += f"/{payment.bookings}"
     return SendNoticeRequest(
-        id=f"{one.id}/{step.replace(' ', '-')}{again}",
-        member=one.member,
-        account=one.account,
-        topic="security" if is_request else "funding",
-        always_mail=one.kind == WITHDRAWAL,
-        subject=f"{one.kind.capitalize()} of {amount} {one.asset} {step}",
-        text="\n".join([*lines, *["", WARNING] * is_request]),
-        data={"id": one.id, "state": one.state, "asset": one.asset, "amount": amount},
+        id=notice_id,
+        member=payment.member,
+        account=payment.account,
+        topic="security" if is_withdrawal_request else "funding",
+        always_mail=payment.kind == WITHDRAWAL,
+        subject=f"{payment.kind.capitalize()} of {amount} {payment.asset} {status}",
+        text="\n".join(lines),
+        data={"id": payment.id, "state": payment.state, "asset": payment.asset, "amount": amount},
     )

@@ -1,4 +1,4 @@
-"""Keeps the venue from withdrawing money that its customers' balances need."""
+"""Limits withdrawals from the venue's own accounts, so that they never use customers' money."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from exchange.services.funding.payment import APPROVED, COMPLETED, SENDING, UNKN
 from exchange.services.funding.schema import PAYMENTS
 
 PAUSE_S = 60.0
-"""After clearing gave no answer. All payments wait while it is asked."""
+"""How long clearing is not asked after it gave no answer, since all payments wait for the call."""
 
 
 def has_ledger(records: Records) -> bool:
@@ -27,49 +27,63 @@ def has_ledger(records: Records) -> bool:
 
 
 async def leaving_equity(books: Books, asset: str, states: Sequence[str]) -> int:
-    """The venue's own withdrawals in some states, which the balance sheet still has as equity."""
-    is_own = PAYMENTS.c.account_id.in_(venue_accounts(books.ctx))
-    is_off_sheet = (PAYMENTS.c.state == COMPLETED) & PAYMENTS.c.is_unposted
-    is_leaving = PAYMENTS.c.state.in_(states) | is_off_sheet
-    leaving = await books.where(is_own, is_leaving, kind=WITHDRAWAL, asset=asset)
-    return sum(one.net for one in leaving)
+    """The sum of the venue's own withdrawals that the balance sheet still counts as equity.
+
+    These are the withdrawals in `states`, and the completed ones that are not in the log yet.
+    """
+    is_house = PAYMENTS.c.account_id.in_(venue_accounts(books.ctx))
+    is_paid_but_unposted = (PAYMENTS.c.state == COMPLETED) & PAYMENTS.c.is_unposted
+    is_leaving = PAYMENTS.c.state.in_(states) | is_paid_but_unposted
+    withdrawals = await books.where(is_house, is_leaving, kind=WITHDRAWAL, asset=asset)
+    return sum(withdrawal.net for withdrawal in withdrawals)
 
 
 class OwnMoney:
-    """`require_equity` runs inside `Books.exclusively`."""
+    """Limits the venue's withdrawals to its spare equity."""
 
     def __init__(self, books: Books) -> None:
-        self._books, self._ctx = books, books.ctx
-        self._ask_at = 0.0
+        self._books = books
+        self._ctx = books.ctx
+        self._retry_clearing_at = 0.0
 
     def is_guarded(self, account_id: int) -> bool:
         """Whether an account's withdrawals need a review and equity."""
         return account_id in guarded_accounts(*(shard.directory for shard in self._ctx.shards))
 
     async def require_equity(self, one: Payment) -> None:
-        """Refuse to approve or pay more of the venue's own withdrawals than it can spare."""
+        """Refuse to approve or pay a withdrawal of the venue that exceeds its spare equity.
+
+        Runs inside `Books.exclusively`.
+        """
+        withdrawal = one  # The parameter keeps its released name.
         ctx = self._ctx
-        own = venue_accounts(ctx)
-        if one.account_id not in own or not self.is_guarded(one.account_id):
+        is_house = withdrawal.account_id in venue_accounts(ctx)
+        if not is_house or not self.is_guarded(withdrawal.account_id):
             return
         if not has_ledger(ctx.records):
             return
-        free = sum(cash_amount(sheet.spare, "spare") for sheet in await self._sheets(one))
-        earlier = [SENDING, UNKNOWN] if one.state == APPROVED else [APPROVED, SENDING, UNKNOWN]
-        if one.net > free - await leaving_equity(self._books, one.asset, earlier):
+        sheets = await self._balance_sheets(withdrawal)
+        spare = sum(cash_amount(sheet.spare, "spare") for sheet in sheets)
+        # Only the withdrawals that are further along than this one count against the equity.
+        if withdrawal.state == APPROVED:
+            later_states = [SENDING, UNKNOWN]
+        else:
+            later_states = [APPROVED, SENDING, UNKNOWN]
+        committed = await leaving_equity(self._books, withdrawal.asset, later_states)
+        if withdrawal.net > spare - committed:
             raise refused(
-                f"{one.id} would pay out customers' money: the venue cannot spare "
-                f"{cash_text(one.net)} {one.asset}; see `exctl ledger balance-sheet`"
+                f"{withdrawal.id} would pay out customers' money: the venue cannot spare "
+                f"{cash_text(withdrawal.net)} {withdrawal.asset}; see `exctl ledger balance-sheet`"
             )
 
-    async def _sheets(self, one: Payment) -> Sequence[AssetSheet]:
-        why = "the clearing service gave none; see `exctl status`, and try again in a minute"
-        refusal = refused(f"{one.id} needs the balance sheet, and {why}")
-        if time.monotonic() < self._ask_at:
+    async def _balance_sheets(self, withdrawal: Payment) -> Sequence[AssetSheet]:
+        cause = "the clearing service gave none; see `exctl status`, and try again in a minute"
+        refusal = refused(f"{withdrawal.id} needs the balance sheet, and {cause}")
+        if time.monotonic() < self._retry_clearing_at:
             raise refusal
         try:
-            answer = await self._ctx.client.call(GetBalanceSheetRequest(asset=one.asset))
+            response = await self._ctx.client.call(GetBalanceSheetRequest(asset=withdrawal.asset))
         except UnavailableError as error:
-            self._ask_at = time.monotonic() + PAUSE_S
+            self._retry_clearing_at = time.monotonic() + PAUSE_S
             raise refusal from error
-        return list(answer.sheets)
+        return list(response.sheets)

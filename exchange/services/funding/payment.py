@@ -24,21 +24,36 @@ from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.schema import PAYMENTS
 from exchange.services.runtime.lookups import timestamp
 
-PENDING, REVIEW, APPROVED, SENDING, UNKNOWN = "pending", "review", "approved", "sending", "unknown"
-COMPLETED, FAILED, REJECTED, CANCELED = "completed", "failed", "rejected", "canceled"
-OPEN = (PENDING, REVIEW, APPROVED, SENDING, UNKNOWN)
+PENDING = "pending"
+REVIEW = "review"
+APPROVED = "approved"
+SENDING = "sending"
+UNKNOWN = "unknown"
+COMPLETED = "completed"
+FAILED = "failed"
+REJECTED = "rejected"
+CANCELED = "canceled"
 REVERSED = "reversed"
+
+OPEN = (PENDING, REVIEW, APPROVED, SENDING, UNKNOWN)
 UNDONE = (FAILED, REJECTED, CANCELED, REVERSED)
+"""The end states in which a deposit is not credited, and a withdrawal is refunded."""
 NEVER_SENT = frozenset({PENDING, REVIEW, APPROVED, REJECTED, CANCELED})
+"""The states in which, as far as the venue knows, no custodian has been given a withdrawal."""
+
 _AMOUNTS = ("amount", "fee", "booked")
+"""The fields that the store has as text, because they can exceed 64 bits."""
+
 RECOVERED = "recovered from the log"
 BOOKED_LATE = "paid earlier, and booked after a restore"
 FIXED_NOTES = (RECOVERED, BOOKED_LATE)
-"""They say where a payment came from and hold no personal data, so erasure keeps them."""
+"""Notes that say where a payment came from. They hold no personal data, so erasure keeps them."""
 
 
 class PaymentEntry(PaymentPosting, frozen=True):
-    """A posting, with what else the log must know to recover its payment. No personal data.
+    """A payment's state in the replicated log: its ledger posting, and what recovery needs.
+
+    It holds no personal data.
 
     Attributes:
         charge: the payment's fee, earned or not.
@@ -54,16 +69,17 @@ class PaymentEntry(PaymentPosting, frozen=True):
 
     @property
     def digest(self) -> str:
-        """Equal for equal entries."""
+        """A hash of all fields, by which a stored payment remembers which entry the log has."""
         return digest(*msgspec.structs.astuple(self))
 
 
 class Payment(msgspec.Struct, frozen=True):
-    """Amounts are cash units.
+    """A deposit or withdrawal, as the funding service stores it. Amounts are cash units.
 
     Attributes:
         account_id: 0 if a restore has lost the account. Nothing is booked then.
-        last_request: of the staff's last step, so that its retry succeeds.
+        handler: the staff member who changed it last.
+        last_request: identifies the staff's last request, so that its retry succeeds.
         is_approved: a withdrawal needs no further review.
         booked, bookings: the sum and the number of its cash events in the log.
         is_unnoticed: its owner has not been notified of this state yet.
@@ -122,39 +138,42 @@ class Payment(msgspec.Struct, frozen=True):
 
     @property
     def unbooked(self) -> int:
-        """What the account must still receive, or give, for the log to agree with the state."""
+        """The credit, or debit if negative, that its state requires and the log still lacks."""
         if self.kind == DEPOSIT:
-            return (self.net if self.state == COMPLETED else 0) - self.booked
-        return (0 if self.state in UNDONE else -self.amount) - self.booked
+            required = self.net if self.state == COMPLETED else 0
+        else:
+            required = 0 if self.state in UNDONE else -self.amount
+        return required - self.booked
 
     @property
     def custody(self) -> int:
-        """By how much it has changed the custodian's holding."""
+        """By how much the payment has changed the custodian's balance."""
         if self.kind != DEPOSIT:
             return -self.net if self.state == COMPLETED else 0
-        is_held = self.state in {REVIEW, REJECTED} and not self.undone_as
-        return self.amount if is_held or self.state == COMPLETED else 0
+        has_arrived_uncredited = self.state in {REVIEW, REJECTED} and not self.undone_as
+        return self.amount if has_arrived_uncredited or self.state == COMPLETED else 0
 
     @property
     def entry(self) -> PaymentEntry:
-        """What the log should have."""
-        has_key = self.kind == DEPOSIT and self.reference
+        """The entry that the log should have for the payment's present state."""
+        is_fee_earned = self.state == COMPLETED and not self.unbooked
+        has_deposit_reference = self.kind == DEPOSIT and self.reference
         return PaymentEntry(
-            self.id,
-            self.kind,
-            self.account_id,
-            self.asset,
-            self.custodian,
-            self.custody,
-            self.booked,
-            self.fee if self.state == COMPLETED and not self.unbooked else 0,
-            self.state,
-            self.owner,
-            self.amount,
-            self.fee,
-            self.is_approved,
-            digest(self.reference) if has_key else self.reference_key,
-            self.undone_as,
+            id=self.id,
+            kind=self.kind,
+            account_id=self.account_id,
+            asset=self.asset,
+            custodian=self.custodian,
+            custody=self.custody,
+            booked=self.booked,
+            fee=self.fee if is_fee_earned else 0,
+            state=self.state,
+            owner=self.owner,
+            amount=self.amount,
+            charge=self.fee,
+            is_approved=self.is_approved,
+            reference_key=digest(self.reference) if has_deposit_reference else self.reference_key,
+            undone_as=self.undone_as,
         )
 
     @property
@@ -167,9 +186,10 @@ class Payment(msgspec.Struct, frozen=True):
         return ClientFault("CONFLICT", f"{self.kind} {self.id} is in state {self.state}: {why}")
 
     def message(self, *, for_staff: bool) -> pb.Payment:
-        """As the API shows it. A deposit is pending until the account has the money."""
-        shown = pb.Payment.DESCRIPTOR.fields_by_name
-        fields = {k: v for k, v in msgspec.structs.asdict(self).items() if k in shown}
+        """The payment as an API message. A deposit shows as pending until it is credited."""
+        api_fields = pb.Payment.DESCRIPTOR.fields_by_name
+        all_fields = msgspec.structs.asdict(self)
+        fields = {name: value for name, value in all_fields.items() if name in api_fields}
         fields |= {
             "amount": cash_text(self.amount),
             "fee": cash_text(self.fee),
@@ -183,19 +203,20 @@ class Payment(msgspec.Struct, frozen=True):
 
 
 def digest(*parts: object) -> str:
-    """A short name for some values."""
+    """A hash of some values, as 24 hex digits."""
     return hashlib.sha256(json.dumps(parts).encode()).hexdigest()[:24]
 
 
 def payment_id(kind: str, *cause: object) -> str:
-    """The same cause gives the same id, also after a restore."""
+    """D or W and a digest of `cause`. The same cause gives the same id, also after a restore."""
     return kind[0].upper() + digest(*cause)
 
 
 def from_row(row: sa.Row[Any]) -> Payment:
-    """A stored payment."""
     fields = {name: getattr(row, name) for name in Payment.__struct_fields__}
-    return Payment(**fields | {name: int(fields[name]) for name in _AMOUNTS})
+    for name in _AMOUNTS:
+        fields[name] = int(fields[name])
+    return Payment(**fields)
 
 
 def load(db: sa.Connection, key: str) -> Payment | None:
@@ -207,8 +228,12 @@ def load(db: sa.Connection, key: str) -> Payment | None:
 def save(db: sa.Connection, payment: Payment) -> None:
     """Add or replace a payment."""
     row = msgspec.structs.asdict(payment)
-    row |= {name: str(row[name]) for name in _AMOUNTS} | {"is_unbooked": bool(payment.unbooked)}
+    for name in _AMOUNTS:
+        row[name] = str(row[name])
+    row["is_unbooked"] = bool(payment.unbooked)
     row["is_unposted"] = payment.is_unposted
-    del row["is_address_removed"]  # only a Removal sets it, and no older copy may clear it
-    if not db.execute(PAYMENTS.update().filter_by(id=payment.id).values(row)).rowcount:
+    # Only a removal sets this column, and an older copy of the payment must not clear it.
+    del row["is_address_removed"]
+    updated = db.execute(PAYMENTS.update().filter_by(id=payment.id).values(row))
+    if not updated.rowcount:
         db.execute(PAYMENTS.insert().values(row))

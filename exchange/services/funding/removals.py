@@ -1,6 +1,7 @@
-"""Removals of allow-list entries, and erasures. They reach the store only through the log.
+"""Removes an address from an allow-list, or erases all of an account's personal payment data.
 
-So a store that went back repeats them, in order, before the service answers a call.
+Both reach the store only through the log. So a store that went back in time repeats them, in order,
+before the service answers a call.
 """
 
 from __future__ import annotations
@@ -19,34 +20,45 @@ NEWEST = "newest"
 
 
 class Removal(msgspec.Struct, frozen=True):
-    """`prefix` starts the id of an allow-list entry. Without it, all personal data is erased."""
+    """The log record that removes a withdrawal address, or erases an account's payment details.
+
+    Attributes:
+        owner: MEMBER/ACCOUNT.
+        prefix: the start of an allow-list entry's id. If empty, all personal data is erased.
+    """
 
     owner: str
     prefix: str = ""
 
     def __call__(self, db: sa.Connection) -> bool:
-        """Apply it, as a `replay.Step`."""
+        """Apply it to the store as a step of log replay. It recovers nothing, so returns False."""
         member, _, account = self.owner.partition("/")
-        own = (PAYMENTS.c.member == member) & (PAYMENTS.c.account == account)
-        is_named = (ADDRESSES.c.owner == self.owner) & ADDRESSES.c.id.startswith(self.prefix)
-        removed = db.scalars(sa.select(ADDRESSES.c.id).where(is_named)).all()
-        db.execute(ADDRESSES.delete().where(is_named))
-        unpaid = PAYMENTS.select().filter_by(kind=WITHDRAWAL).where(own, PAYMENTS.c.state.in_(OPEN))
-        for one in map(from_row, db.execute(unpaid).all()):
-            if one.address_id in removed:
-                db.execute(PAYMENTS.update().filter_by(id=one.id).values(is_address_removed=True))
+        is_owners = (PAYMENTS.c.member == member) & (PAYMENTS.c.account == account)
+        is_removed = (ADDRESSES.c.owner == self.owner) & ADDRESSES.c.id.startswith(self.prefix)
+        removed_ids = db.scalars(sa.select(ADDRESSES.c.id).where(is_removed)).all()
+        db.execute(ADDRESSES.delete().where(is_removed))
+        is_open = PAYMENTS.c.state.in_(OPEN)
+        open_withdrawals = PAYMENTS.select().filter_by(kind=WITHDRAWAL).where(is_owners, is_open)
+        for withdrawal in map(from_row, db.execute(open_withdrawals).all()):
+            if withdrawal.address_id in removed_ids:
+                update = PAYMENTS.update().filter_by(id=withdrawal.id)
+                db.execute(update.values(is_address_removed=True))
         if not self.prefix:
-            db.execute(PAYMENTS.update().where(own).values(address="", memo=""))
-            is_personal = PAYMENTS.c.note.not_in(FIXED_NOTES)
-            db.execute(PAYMENTS.update().where(own, is_personal).values(note=""))
-            keys = sa.select(PAYMENTS.c.id).where(own)
-            db.execute(PROPOSALS.delete().where(PROPOSALS.c.payment.in_(keys)))
+            db.execute(PAYMENTS.update().where(is_owners).values(address="", memo=""))
+            has_personal_note = PAYMENTS.c.note.not_in(FIXED_NOTES)
+            db.execute(PAYMENTS.update().where(is_owners, has_personal_note).values(note=""))
+            payment_ids = sa.select(PAYMENTS.c.id).where(is_owners)
+            db.execute(PROPOSALS.delete().where(PROPOSALS.c.payment.in_(payment_ids)))
         return False
 
 
 def unique_prefix(key: str, listed: Iterable[str]) -> str:
-    """Just enough of an id to find it in its list. The whole id would confirm a guessed address."""
-    others, length = set(listed) - {key}, 1
+    """The shortest prefix that identifies an address id within its allow-list.
+
+    The log gets only this, because the whole id would confirm a guessed address.
+    """
+    others = set(listed) - {key}
+    length = 1
     while any(other.startswith(key[:length]) for other in others):
         length += 1
     return key[:length]

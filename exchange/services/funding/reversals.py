@@ -13,15 +13,20 @@ from exchange.services.funding.stops import stop_account
 
 
 async def reverse(books: Books, one: Payment, **changes: Any) -> Payment:
-    """Stop the account, then debit it. Runs inside `Books.exclusively`."""
+    """Stop the withdrawals of a deposit's account, then debit the deposit.
+
+    Runs inside `Books.exclusively`.
+    """
+    deposit = one  # The parameter keeps its released name.
     ctx = books.ctx
-    await stop_account(ctx, one)
-    owner = stop_key(ctx.records, one.member, one.account)
-    names = lineage(ctx.records, owner)
-    sending = [x for x in await books.where(state=SENDING) if x.owner in names]
-    recall = f". Already being paid: {', '.join(x.id for x in sending)}" if sending else ""
+    await stop_account(ctx, deposit)
+    stopped_name = stop_key(ctx.records, deposit.member, deposit.account)
+    owner_names = lineage(ctx.records, stopped_name)
+    sending = await books.where(state=SENDING)
+    ids_to_recall = [withdrawal.id for withdrawal in sending if withdrawal.owner in owner_names]
+    recall = f". Already being paid: {', '.join(ids_to_recall)}" if ids_to_recall else ""
     await ctx.notice(
-        f"deposit {one.id} of {cash_text(one.amount)} {one.asset} is reversed, and withdrawals "
-        f"are stopped until `exctl funding release {owner}`{recall}"
+        f"deposit {deposit.id} of {cash_text(deposit.amount)} {deposit.asset} is reversed, and "
+        f"withdrawals are stopped until `exctl funding release {stopped_name}`{recall}"
     )
-    return await books.change(one, state=REVERSED, confirmations=0, **changes)
+    return await books.change(deposit, state=REVERSED, confirmations=0, **changes)

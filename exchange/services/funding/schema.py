@@ -1,4 +1,7 @@
-"""The funding store. Amounts are decimal integers of cash units, which exceed 64 bits."""
+"""The SQL tables of the funding service's store, and their migrations.
+
+Amounts are cash units in decimal text, because they can exceed 64 bits.
+"""
 
 from __future__ import annotations
 
@@ -68,7 +71,7 @@ ADDRESSES = sa.Table(
     sa.Column("usable_ns", sa.BigInteger),
     sa.Column("is_unnoticed", sa.Boolean, index=True),
 )
-"""The allow-lists."""
+"""The accounts' allow-lists of withdrawal addresses."""
 
 RECONCILIATIONS = sa.Table(
     "funding_reconciliations",
@@ -94,7 +97,7 @@ KEYS = sa.Table(
     sa.Column("public_key", sa.Text, primary_key=True),
     sa.Column("seed", PersonalBytes),
 )
-"""The key that signs liabilities."""
+"""The key that signs proofs of liabilities."""
 
 STATEMENTS = sa.Table(
     "funding_statements",
@@ -105,6 +108,8 @@ STATEMENTS = sa.Table(
     sa.Column("public_key", sa.Text),
     sa.Column("created_ns", sa.BigInteger),
 )
+"""The signed statements of the proofs of liabilities."""
+
 LEAVES = sa.Table(
     "funding_leaves",
     TABLES,
@@ -115,6 +120,8 @@ LEAVES = sa.Table(
     sa.Column("units", sa.Text),
     sa.Column("salt", sa.Text),
 )
+"""The leaves of each statement's sum trees, which are the parts of the accounts' balances."""
+
 NODES = sa.Table(
     "funding_nodes",
     TABLES,

@@ -1,4 +1,4 @@
-"""Definition of the funding service."""
+"""The funding service's entry point: its start-up, background tasks and `exctl doctor` checks."""
 
 from __future__ import annotations
 
@@ -23,7 +23,8 @@ async def run(ctx: Context[Config]) -> None:
     custodians = open_custodians(ctx)
     await ctx.lease()
     books = await Books.open(ctx)
-    payouts, publisher = Payouts(books, custodians), Publisher(books)
+    payouts = Payouts(books, custodians)
+    publisher = Publisher(books)
     await payouts.recover()
     await payouts.pause.enforce()
     payouts.pause.report()
@@ -32,11 +33,12 @@ async def run(ctx: Context[Config]) -> None:
     await payouts.start_holds.start()
     await ctx.serve_grpc(DESCRIPTOR.services_by_name["FundingService"], servicer)
     ctx.ready()
-    await books.in_use.wait()
+
+    await books.in_use.wait()  # There is no background work until the first asset is opened.
     ctx.spawn(payouts.pause.keep_watching())
     ctx.spawn(payouts.solvency.keep_assessing())
     ctx.spawn(payouts.start_holds.keep_watching())
-    ctx.spawn(payouts.lost.keep_watching())
+    ctx.spawn(payouts.lost_payouts.keep_watching())
     for name in custodians:
         ctx.spawn(payouts.keep_sending(name))
     if ctx.config.proof_hours:
@@ -47,7 +49,7 @@ async def run(ctx: Context[Config]) -> None:
 
 
 def review(ctx: Context[Config]) -> Iterator[Finding]:
-    """What `exctl doctor` lists."""
+    """The risky settings of the funding service, which `exctl doctor` lists."""
     from exchange.services.funding.lost_payouts import UNLISTED
     from exchange.services.funding.terms import Terms, untraded
 
@@ -66,11 +68,11 @@ def review(ctx: Context[Config]) -> Iterator[Finding]:
         )
         fix = "select edition 0.5, or set funding.confirm_start = true in services.toml"
         yield Finding("rollback", problem, fix)
-    for one in ctx.config.custodians:
-        if ctx.records.version(MARKS, UNLISTED + one.name):
+    for custodian in ctx.config.custodians:
+        if ctx.records.version(MARKS, UNLISTED + custodian.name):
             problem = (
-                f"custodian {one.name} does not list its recent withdrawals, so a payout that the "
-                "venue has lost in a snapshot can be made again"
+                f"custodian {custodian.name} does not list its recent withdrawals, so a payout "
+                "that the venue has lost in a snapshot can be made again"
             )
             yield Finding("rollback", problem, "have it answer `withdrawal.status` with `recent`")
     if ctx.records.count(ASSETS) and not ctx.config.hold_hours:

@@ -1,4 +1,7 @@
-"""FundingService: lists, the staff's calls, callbacks and proofs, on top of the customers' desk."""
+"""The gRPC FundingService: staff's RPCs, payment lists, custodian callbacks and proofs.
+
+It inherits the customers' RPCs from `CustomerDesk`.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +35,7 @@ from exchange.services.funding.payment import (
     PENDING,
     REVERSED,
     UNDONE,
+    Payment,
     from_row,
 )
 from exchange.services.funding.payouts import Payouts
@@ -52,21 +56,32 @@ IDS_MAX = 100
 
 
 class Servicer(CustomerDesk):
-    """Answers FundingService."""
+    """Implements the gRPC FundingService: deposits, withdrawals, reconciliation and liabilities.
+
+    `is_urgent`, `conceal` and `summarize` are hooks for requests that need a second approver.
+    """
 
     def __init__(self, payouts: Payouts, publisher: Publisher) -> None:
         super().__init__(payouts)
-        self._publisher, self._custodians = publisher, [MANUAL, *payouts.custodians]
+        self._publisher = publisher
+        self._custodian_names = [MANUAL, *payouts.custodians]
         self.reconciler = Reconciler(
-            payouts.books, payouts.custodians, payouts.unconfirmed, payouts.solvency, payouts.lost
+            payouts.books,
+            payouts.custodians,
+            payouts.unconfirmed,
+            payouts.solvency,
+            payouts.lost_payouts,
         )
 
     async def SetFundingAsset(
         self, request: pb.SetFundingAssetRequest, call: Call
     ) -> pb.SetFundingAssetResponse:
-        """Store terms. Payments that exist keep their fee and custodian."""
-        ctx, terms = self._ctx, checked_terms(request.terms, self._custodians)
-        if max(rules_of(node)[0] for node in (await ctx.home.client.status()).nodes) < RULES_10:
+        """Store an asset's terms. Payments that exist keep their fee and custodian."""
+        ctx = self._ctx
+        terms = checked_terms(request.terms, self._custodian_names)
+        status = await ctx.home.client.status()
+        rules_in_force = max(version for version, _ in map(rules_of, status.nodes))
+        if rules_in_force < RULES_10:
             message = "payments need rules version 10, which records restores; upgrade the market"
             raise ClientFault("RULES_VERSION_TOO_OLD", message)
         if ctx.records.count(ASSETS) >= ASSETS_MAX and not ctx.records.version(ASSETS, terms.asset):
@@ -76,9 +91,11 @@ class Servicer(CustomerDesk):
             if not self._books.in_use.is_set():
                 await self._payouts.start_holds.log_nodes()
             await self._books.begin()
-            await self._payouts.pause.enforce()  # forks from before the first asset pause nothing
+            # Earlier forks are handled first, so that they do not pause the venue's first asset.
+            await self._payouts.pause.enforce()
             await ctx.put_record(ASSETS, terms.asset, msgspec.json.encode(terms))
-            await self._payouts.pause.enforce()  # these may replace terms that it could not pause
+            # The new terms may replace unreadable ones, whose pause was deferred.
+            await self._payouts.pause.enforce()
             self._payouts.pause.report()
 
         await self._books.exclusively(store)
@@ -87,48 +104,48 @@ class Servicer(CustomerDesk):
 
     async def ListFundingAssets(self, request: Any, call: Call) -> pb.ListFundingAssetsResponse:
         """The terms of one asset, or of all."""
-        records, wanted = self._ctx.records, request.asset.strip().upper()
-        names = [key for key, _ in records.items(ASSETS) if wanted in {"", key}]
+        records = self._ctx.records
+        asset_filter = request.asset.strip().upper()
+        assets = [asset for asset, _ in records.items(ASSETS) if asset_filter in {"", asset}]
         return pb.ListFundingAssetsResponse(
-            assets=[terms_of(records, key).message() for key in names],
-            custodians=self._custodians if call.principal.operator else (),
+            assets=[terms_of(records, asset).message() for asset in assets],
+            custodians=self._custodian_names if call.principal.operator else (),
         )
 
     async def ListDeposits(self, request: Any, call: Call) -> pb.ListDepositsResponse:
-        """A page of deposits."""
-        return pb.ListDepositsResponse(**await self._page(DEPOSIT, request, call))
+        payments, token = await self._list_payments(DEPOSIT, request, call)
+        return pb.ListDepositsResponse(payments=payments, next_page_token=token)
 
     async def ListWithdrawals(self, request: Any, call: Call) -> pb.ListWithdrawalsResponse:
-        """A page of withdrawals."""
-        return pb.ListWithdrawalsResponse(**await self._page(WITHDRAWAL, request, call))
+        payments, token = await self._list_payments(WITHDRAWAL, request, call)
+        return pb.ListWithdrawalsResponse(payments=payments, next_page_token=token)
 
     async def ReviewPayment(self, request: Any, call: Call) -> pb.ReviewPaymentResponse:
-        """Approve, reject or claim."""
+        """Approve or reject a payment, or claim a withdrawal to pay it by hand."""
         decision = folded(request.decision)
-        for one in await self._books.where(id=request.id) if request.id.isprintable() else ():
-            if (decision, one.state) == ("claim", APPROVED):
-                await self._payouts.solvency.prepare(one, time.time_ns())
-            elif decision == "reject":
-                await self._payouts.prepare_refund(one)
-        work = partial(decisions.review, self._payouts, request, call.principal.name)
-        return pb.ReviewPaymentResponse(
-            payment=self._done(await self._books.exclusively(work), call)
-        )
+        # Clearing and the custodian are asked before the lock is taken, so that no payment waits.
+        if request.id.isprintable():
+            for payment in await self._books.where(id=request.id):
+                if decision == "claim" and payment.state == APPROVED:
+                    await self._payouts.solvency.prepare(payment, time.time_ns())
+                elif decision == "reject":
+                    await self._payouts.prepare_refund(payment)
+        review = partial(decisions.review, self._payouts, request, call.principal.name)
+        reviewed = await self._books.exclusively(review)
+        return pb.ReviewPaymentResponse(payment=self._audited_message(reviewed, call))
 
     async def SettlePayment(self, request: Any, call: Call) -> pb.SettlePaymentResponse:
-        """Record an outcome."""
+        """Record that a payment has completed, failed, was never sent, or is reversed."""
         request = await proposals.reveal(self._books, request)
-        work = partial(decisions.settle, self._payouts, request, call.principal.name)
-        return pb.SettlePaymentResponse(
-            payment=self._done(await self._books.exclusively(work), call)
-        )
+        settle = partial(decisions.settle, self._payouts, request, call.principal.name)
+        settled = await self._books.exclusively(settle)
+        return pb.SettlePaymentResponse(payment=self._audited_message(settled, call))
 
     async def BookLostWithdrawal(self, request: Any, call: Call) -> pb.BookLostWithdrawalResponse:
         """Book a payout that the venue has no record of."""
-        work = partial(lost_withdrawals.book, self._payouts, request, call.principal.name)
-        return pb.BookLostWithdrawalResponse(
-            payment=self._done(await self._books.exclusively(work), call)
-        )
+        book = partial(lost_withdrawals.book, self._payouts, request, call.principal.name)
+        booked = await self._books.exclusively(book)
+        return pb.BookLostWithdrawalResponse(payment=self._audited_message(booked, call))
 
     async def ReconcileCustody(self, request: Any, call: Call) -> pb.ReconcileCustodyResponse:
         """Compare the ledger with a statement, or with the custodians' answers."""
@@ -146,85 +163,91 @@ class Servicer(CustomerDesk):
         return pb.ReconcileCustodyResponse(results=results)
 
     async def ListReconciliations(self, request: Any, call: Call) -> pb.ListReconciliationsResponse:
-        """The newest results."""
         return pb.ListReconciliationsResponse(results=await self.reconciler.results())
 
     async def ListPayoutStops(self, request: Any, call: Call) -> pb.ListPayoutStopsResponse:
-        """A page of stops, newest first."""
+        """A page of payout stops, newest first."""
         await self._ctx.home.sync()
         size, before = lookups.page(request)
-        records, target = self._ctx.records, request.target
-        assets = self._asset_stops()
-        listed = (
-            stops.stops_of(records, target, assets) if target else stops.all_stops(records, assets)
-        )
-        found = [x for x in listed if before is None or x.version < before]
-        found.sort(key=lambda stop: -stop.version)
-        token = str(found[size - 1].version) if found[size:] else ""
-        return pb.ListPayoutStopsResponse(stops=found[:size], next_page_token=token)
+        records = self._ctx.records
+        asset_stops = self._asset_stops()
+        if request.target:
+            selected = stops.stops_of(records, request.target, asset_stops)
+        else:
+            selected = list(stops.all_stops(records, asset_stops))
+        remaining = [stop for stop in selected if before is None or stop.version < before]
+        remaining.sort(key=lambda stop: -stop.version)
+        token = str(remaining[size - 1].version) if len(remaining) > size else ""
+        return pb.ListPayoutStopsResponse(stops=remaining[:size], next_page_token=token)
 
     async def ReleasePayouts(self, request: Any, call: Call) -> pb.ReleasePayoutsResponse:
-        """Lift stops. A retry finds none left."""
+        """Lift the payout stops of one target. A retry finds none left."""
+        solvency = self._payouts.solvency
 
         async def release() -> list[pb.PayoutStop]:
             await self._ctx.home.sync()
-            released = await stops.release(self._ctx, request, self._asset_stops())
+            lifted = await stops.release(self._ctx, request, self._asset_stops())
             await self._payouts.start_holds.update()
-            await self._payouts.lost.update()
-            return released
+            await self._payouts.lost_payouts.update()
+            return lifted
 
-        lifted = await self._books.exclusively(release)
-        if lifted and stops.deficit(self._ctx.records, lifted[0].target):
-            await self._payouts.solvency.assess(lifted[0].target)
+        released = await self._books.exclusively(release)
+        target = released[0].target if released else None
+        if target is not None and stops.deficit(self._ctx.records, target):
+            await solvency.assess(target)
         self.reconciler.report()
-        for stop in lifted:
+        for stop in released:
             self._ctx.audit("action", call.principal, "release", f"{stop.target}: {stop.reason}")
-        for stop in self._payouts.solvency.asset_stops() if self._payouts.solvency.is_on else ():
-            if lifted and stop.target == lifted[0].target:
-                message = f"the deficit has outgrown this release: {stop.reason}; check it again"
-                raise ClientFault("CONFLICT", message)
-        return pb.ReleasePayoutsResponse(released=lifted)
+        if solvency.is_on:
+            for stop in solvency.asset_stops():
+                if stop.target == target:
+                    message = (
+                        f"the deficit has outgrown this release: {stop.reason}; check it again"
+                    )
+                    raise ClientFault("CONFLICT", message)
+        return pb.ReleasePayoutsResponse(released=released)
 
     async def ApplyCustodyReport(self, request: Any, call: Call) -> pb.ApplyCustodyReportResponse:
-        """Verify and apply a callback."""
-        payment = self._done(await apply_callback(self._payouts, request), call)
-        return pb.ApplyCustodyReportResponse(id=payment.id, state=payment.state)
+        """Verify and apply a custodian's callback."""
+        payment = await apply_callback(self._payouts, request)
+        message = self._audited_message(payment, call)
+        return pb.ApplyCustodyReportResponse(id=message.id, state=message.state)
 
     async def ErasePaymentDetails(self, request: Any, call: Call) -> pb.ErasePaymentDetailsResponse:
         """Erase personal data. References stay, since they keep a deposit from counting twice."""
         owner = await owner_of(self._ctx, request, call.principal)
-        own = {"member": owner.member, "account": owner.account}
+        of_owner = {"member": owner.member, "account": owner.account}
 
         async def erase() -> int:
-            if unfinished := await self._books.where(PAYMENTS.c.state.in_(OPEN), **own):
+            unfinished = await self._books.where(PAYMENTS.c.state.in_(OPEN), **of_owner)
+            if unfinished:
                 raise unfinished[0].conflict("finish or cancel it first")
             await self._books.remove(Removal(owner.name))
-            return len(await self._store.rows(sa.select(PAYMENTS.c.id).filter_by(**own)))
+            erased = await self._store.rows(sa.select(PAYMENTS.c.id).filter_by(**of_owner))
+            return len(erased)
 
-        return pb.ErasePaymentDetailsResponse(payments=await self._books.exclusively(erase))
+        erased_count = await self._books.exclusively(erase)
+        return pb.ErasePaymentDetailsResponse(payments=erased_count)
 
     async def PublishLiabilities(self, request: Any, call: Call) -> pb.PublishLiabilitiesResponse:
-        """Sign a new statement."""
         return pb.PublishLiabilitiesResponse(signed=await self._publisher.publish())
 
     async def GetLiabilities(self, request: Any, call: Call) -> pb.GetLiabilitiesResponse:
-        """A statement."""
         return pb.GetLiabilitiesResponse(signed=await self._publisher.signed(request.number))
 
     async def GetLiabilityProof(self, request: Any, call: Call) -> pb.GetLiabilityProofResponse:
-        """An account's leaves."""
         owner = await owner_of(self._ctx, request, call.principal)
         return await self._publisher.proof(request.number, owner.name)
 
     def is_urgent(self, request: Any) -> bool:
-        """Whether it only pauses an asset. Like a halt, that needs no second approver."""
+        """Whether a request only pauses an asset. Like a halt, that needs no second approver."""
         if not isinstance(request, pb.SetFundingAssetRequest):
             return False
-        new = checked_terms(request.terms, self._custodians)
+        new = checked_terms(request.terms, self._custodian_names)
         return new.only_pauses(self._ctx.records.decoded(ASSETS, new.asset, Terms))
 
     async def conceal(self, request: Any) -> Any:
-        """A request as it waits in the log."""
+        """The request as it waits in the log for a second approver, without personal data."""
         if not isinstance(request, pb.SettlePaymentRequest):
             return request
         return await self._books.exclusively(partial(proposals.conceal, self._books, request))
@@ -232,70 +255,94 @@ class Servicer(CustomerDesk):
     async def summarize(self, request: Any) -> str:
         """What a second approver reads of a request. An invalid one is refused at once."""
         if isinstance(request, pb.SetFundingAssetRequest):
-            new = checked_terms(request.terms, self._custodians)
-            old = self._ctx.records.decoded(ASSETS, new.asset, Terms)
-            if old:
-                return f"Change the payment terms of {new.asset}: {new.changes(old)}."
-            warning, shown = untraded(self._ctx, new.asset), new.message().ListFields()[1:]
-            listed = ", ".join(f"{x.name.replace('_', ' ')} {new.shown(x.name)}" for x, _ in shown)
-            return warning and f"Open {new.asset} for payments ({listed}). Warning: {warning}"
+            return self._summarize_terms(request)
         if isinstance(request, pb.AddWithdrawalAddressRequest):
-            return await self._address_sentence(request)
+            return await self._summarize_new_address(request)
         if isinstance(request, pb.BookLostWithdrawalRequest):
             return await lost_withdrawals.sentence(self._payouts, request)
         if isinstance(request, pb.ReleasePayoutsRequest):
-            if not (found := stops.to_release(self._ctx.records, request, self._asset_stops())):
-                raise ClientFault("NOT_FOUND", f"{request.target[:80]!r} has no stop")
-            reasons = " and ".join(stop.reason for stop in found)
-            if withdrawal_id_in(found[0].target):
-                return f"End the stop of {found[0].target} without booking it, although {reasons}."
-            limit = request.up_to and f" The deficit may grow to {request.up_to}."
-            return f"Resume the payouts of {found[0].target}, although {reasons}.{limit}"
-        outcome, _, _ = decisions.checked_outcome(await proposals.reveal(self._books, request))
-        tag = proposals.tag_of(request)
-        see = tag and f" Its reference and note are proposal {tag} in the list of payments."
-        one = await self._books.exclusively(partial(self._books.get, request.id))
-        terms = terms_of(self._ctx.records, one.asset)
-        amount = terms.amount(request.amount, 0, one.fee) if request.amount else one.amount
-        what = f"{one.kind} {one.id} of {terms.text(amount)} for {one.owner}"
+            return self._summarize_release(request)
+        revealed = await proposals.reveal(self._books, request)
+        outcome = decisions.checked_outcome(revealed).outcome
+        payment = await self._books.exclusively(partial(self._books.get, request.id))
+        return self._summarize_settlement(request, outcome, payment)
+
+    def _summarize_terms(self, request: pb.SetFundingAssetRequest) -> str:
+        """For a new asset that needs no warning, the summary is empty."""
+        new = checked_terms(request.terms, self._custodian_names)
+        old = self._ctx.records.decoded(ASSETS, new.asset, Terms)
+        if old:
+            return f"Change the payment terms of {new.asset}: {new.changes(old)}."
+        warning = untraded(self._ctx, new.asset)
+        if not warning:
+            return ""
+        _asset_field, *other_fields = new.message().ListFields()
+        listed = ", ".join(
+            f"{field.name.replace('_', ' ')} {new.shown(field.name)}" for field, _ in other_fields
+        )
+        return f"Open {new.asset} for payments ({listed}). Warning: {warning}"
+
+    def _summarize_release(self, request: pb.ReleasePayoutsRequest) -> str:
+        selected = stops.to_release(self._ctx.records, request, self._asset_stops())
+        if not selected:
+            raise ClientFault("NOT_FOUND", f"{request.target[:80]!r} has no stop")
+        target = selected[0].target
+        reasons = " and ".join(stop.reason for stop in selected)
+        if withdrawal_id_in(target):
+            return f"End the stop of {target} without booking it, although {reasons}."
+        limit = f" The deficit may grow to {request.up_to}." if request.up_to else ""
+        return f"Resume the payouts of {target}, although {reasons}.{limit}"
+
+    def _summarize_settlement(
+        self, request: pb.SettlePaymentRequest, outcome: str, payment: Payment
+    ) -> str:
+        terms = terms_of(self._ctx.records, payment.asset)
+        amount = terms.amount(request.amount, 0, payment.fee) if request.amount else payment.amount
+        subject = f"{payment.kind} {payment.id} of {terms.text(amount)} for {payment.owner}"
         if outcome == COMPLETED:
-            verb = "Credit" if one.kind == DEPOSIT else "Mark as paid"
-            other = f" It was announced as {terms.text(one.amount)}." * (amount != one.amount)
-            return f"{verb} {what}.{other}{see}"
-        if outcome == REVERSED:
-            return f"Reverse {what}, which may overdraw the account.{see}"
-        if outcome == FAILED:
-            return f"{'Drop' if one.kind == DEPOSIT else 'Refund'} {what}.{see}"
-        return f"Return {what} to review, as not paid.{see}"
+            verb = "Credit" if payment.kind == DEPOSIT else "Mark as paid"
+            summary = f"{verb} {subject}."
+            if amount != payment.amount:
+                summary += f" It was announced as {terms.text(payment.amount)}."
+        elif outcome == REVERSED:
+            summary = f"Reverse {subject}, which may overdraw the account."
+        elif outcome == FAILED:
+            verb = "Drop" if payment.kind == DEPOSIT else "Refund"
+            summary = f"{verb} {subject}."
+        else:
+            summary = f"Return {subject} to review, as not paid."
+        if tag := proposals.tag_of(request):
+            summary += f" Its reference and note are proposal {tag} in the list of payments."
+        return summary
 
     def _asset_stops(self) -> list[pb.PayoutStop]:
         solvency = self._payouts.solvency
         statements = stops.unapproved_statements(self._ctx.records) if solvency.is_on else []
         return solvency.asset_stops() + statements + self._payouts.start_holds.stops()
 
-    async def _page(self, kind: str, request: Any, call: Call) -> dict[str, Any]:
-        (size, before), period = lookups.page(request), lookups.period(request)
-        is_staff, column = bool(call.principal.operator), PAYMENTS.c
+    async def _list_payments(
+        self, kind: str, request: Any, call: Call
+    ) -> tuple[list[pb.Payment], str]:
+        """A page of deposits or withdrawals, newest first, and the token of the next page."""
+        size, before = lookups.page(request)
+        period = lookups.period(request)
+        is_staff = bool(call.principal.operator)
+        column = PAYMENTS.c
         query = PAYMENTS.select().filter_by(kind=kind).order_by(column.number.desc())
         query = query.where(column.created_ns >= period.start, column.created_ns < period.stop)
         if member_of(request, call.principal) or request.account:
             owner = await owner_of(self._ctx, request, call.principal)
             query = query.filter_by(member=owner.member)
-            query = query.filter_by(account=owner.account) if request.account else query
+            if request.account:
+                query = query.filter_by(account=owner.account)
         if not is_staff:
+            # The payments of a lost account are hidden from whoever has its name now.
             query = query.where(column.account_id != 0)
         if request.asset:
             query = query.filter_by(asset=line(request.asset, "asset").upper())
-        if states := {
-            one_of(x, ("open", *OPEN, COMPLETED, *UNDONE), "states") for x in request.states
-        }:
-            is_open = (
-                column.state.in_(OPEN) | column.is_unbooked if "open" in states else sa.false()
-            )
-            is_due = (column.kind == DEPOSIT) & (column.state == COMPLETED) & column.is_unbooked
-            shown = sa.case((is_due, PENDING), else_=column.state)  # as `Payment.message` has it
-            is_stored = column.state.in_(states) | column.is_unbooked  # these have indexes
-            query = query.where((is_stored & shown.in_(states)) | is_open)
+        valid_states = ("open", *OPEN, COMPLETED, *UNDONE)
+        if states := {one_of(state, valid_states, "states") for state in request.states}:
+            query = query.where(_is_shown_in(states))
         if len(request.ids) > IDS_MAX:
             raise invalid("ids", f"{len(request.ids)} given; at most {IDS_MAX} are allowed")
         if ids := [line(key, "ids") for key in request.ids]:
@@ -308,7 +355,16 @@ class Servicer(CustomerDesk):
         payments = [from_row(row).message(for_staff=is_staff) for row in rows[:size]]
         if is_staff:
             await proposals.annotate(self._books, payments)
-        return {
-            "payments": payments,
-            "next_page_token": str(rows[size - 1].number) if rows[size:] else "",
-        }
+        token = str(rows[size - 1].number) if len(rows) > size else ""
+        return payments, token
+
+
+def _is_shown_in(states: set[str]) -> sa.ColumnElement[bool]:
+    """The SQL condition that `Payment.message` shows a payment in one of the states."""
+    column = PAYMENTS.c
+    is_open = column.state.in_(OPEN) | column.is_unbooked if "open" in states else sa.false()
+    awaits_credit = (column.kind == DEPOSIT) & (column.state == COMPLETED) & column.is_unbooked
+    shown_state = sa.case((awaits_credit, PENDING), else_=column.state)
+    # This condition is implied by the next, but it lets the database use its indexes.
+    is_candidate = column.state.in_(states) | column.is_unbooked
+    return (is_candidate & shown_state.in_(states)) | is_open

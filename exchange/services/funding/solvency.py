@@ -1,6 +1,6 @@
-"""The test before each payout: equity less unexplained shortfalls must not be negative.
+"""The solvency test before each payout: equity less unexplained shortfalls must not be negative.
 
-The figures are those of clearing's balance sheet. A deficit is kept in the log, with its release.
+The figures come from clearing's balance sheet. A deficit is kept in the log, with its release.
 """
 
 from __future__ import annotations
@@ -33,8 +33,12 @@ FRESH_NS = NS_PER_S
 """A balance sheet values every account, so payouts that are due together share one."""
 
 
-class _Reading(NamedTuple):
-    """`problem` says why clearing gave no balance sheet."""
+class _Assessment(NamedTuple):
+    """When an asset's solvency was last tested, and whether that test failed to run.
+
+    Attributes:
+        problem: why clearing gave no balance sheet, or "".
+    """
 
     began_ns: int = 0
     ended_ns: int = 0
@@ -42,17 +46,22 @@ class _Reading(NamedTuple):
 
 
 class Solvency:
-    """Decides which assets are stopped. Without `check_solvency`, each shortfall is a stop."""
+    """Stops an asset's payouts while the venue's equity does not cover its custody shortfalls.
+
+    Without `check_solvency`, each shortfall is a stop.
+    """
 
     def __init__(self, books: Books, is_held: Callable[[str], bool] = lambda _: False) -> None:
         """`is_held` says whether an asset's payouts wait for a check after a start."""
-        self._books, self._ctx, self._is_held = books, books.ctx, is_held
-        self._readings: dict[str, _Reading] = {}
+        self._books = books
+        self._ctx = books.ctx
+        self._is_held = is_held
+        self._assessments: dict[str, _Assessment] = {}
         self._assessing = asyncio.Lock()
 
     @property
     def is_on(self) -> bool:
-        """Whether the test applies."""
+        """Whether the solvency test applies. It needs the setting, and a ledger."""
         return self._ctx.config.check_solvency and has_ledger(self._ctx.records)
 
     async def prepare(self, payment: Payment, since_ns: int) -> None:
@@ -60,17 +69,21 @@ class Solvency:
 
         Call it before `Books.exclusively`, so that other payments do not wait for clearing.
         """
-        last = self._readings.get(payment.asset, _Reading())
+        last = self._assessments.get(payment.asset, _Assessment())
         is_fresh = last.began_ns >= since_ns and 0 <= time.time_ns() - last.ended_ns < FRESH_NS
         if not is_fresh and payment.custodian != SANDBOX:
             await self.assess(payment.asset)
 
     def require(self, payment: Payment) -> None:
-        """After `prepare`, refuse a payout that fails. The customer reads why, so no figures."""
+        """Refuse a payout that fails the test. Call `prepare` first.
+
+        The customer reads the refusal, so it has no figures.
+        """
         asset = payment.asset
         if self.is_on and payment.custodian != SANDBOX:
-            last = self._readings.get(asset)
-            if not last or last.problem or last.began_ns < payment.updated_ns <= time.time_ns():
+            last = self._assessments.get(asset)
+            is_outdated = last and last.began_ns < payment.updated_ns <= time.time_ns()
+            if not last or last.problem or is_outdated:
                 raise PayoutsWait(f"payouts of {asset} wait for the clearing service")
         if self.is_stopped(asset):
             raise PayoutsWait(f"payouts of {asset} wait until the venue has reconciled custody")
@@ -83,60 +96,64 @@ class Solvency:
         if not self.is_on:
             return
         async with self._assessing:
-            began_ns, problem = time.time_ns(), ""
+            began_ns = time.time_ns()
+            problem = ""
             try:
                 async with asyncio.timeout(SHEET_S):
-                    cover = await self._cover(asset)
-                if cover < 0 or self._ctx.records.version(DEFICITS, asset):
-                    await self._books.exclusively(partial(self._record, asset, max(-cover, 0)))
+                    net_equity = await self._net_equity(asset)
+                deficit = max(-net_equity, 0)
+                if deficit or self._ctx.records.version(DEFICITS, asset):
+                    await self._books.exclusively(partial(self._record_deficit, asset, deficit))
             except ClientError as error:
                 problem = error.message
             except TimeoutError:
                 problem = f"clearing gave no balance sheet in {SHEET_S:g} s"
-            self._readings[asset] = _Reading(began_ns, time.time_ns(), problem)
+            self._assessments[asset] = _Assessment(began_ns, time.time_ns(), problem)
         self.report()
 
     async def keep_assessing(self) -> None:
-        """Follow the assets in trouble until cancelled, so that new capital ends a stop."""
+        """Test the assets in trouble again until cancelled, so that new capital ends a stop."""
         records = self._ctx.records
         while True:
-            keys = [key for key, _ in (*records.items(DEFICITS), *records.items(SHORTFALLS))]
-            assets = {key.partition("/")[0] for key in keys}
+            keys = [key for key, _ in [*records.items(DEFICITS), *records.items(SHORTFALLS)]]
+            assets = {stops.asset_in_key(key) for key in keys}
             for asset in sorted(assets | self._problems().keys()):
                 await self.assess(asset)
             await asyncio.sleep(self._ctx.config.poll_s)
 
     def is_stopped(self, asset: str) -> bool:
         """Whether payouts are stopped. A shortfall counts until it is known to be covered."""
-        last = self._readings.get(asset)
+        last = self._assessments.get(asset)
         if (last is None or last.problem) and stops.is_short(self._ctx.records, asset):
             return True
         return any(stop.target == asset for stop in self.asset_stops())
 
     def asset_stops(self) -> list[pb.PayoutStop]:
-        """The stops that staff have not released."""
-        find = stops.deficit_stops if self.is_on else stops.asset_stops
-        return list(find(self._ctx.records))
+        """The stops of assets that staff have not released."""
+        if self.is_on:
+            return list(stops.deficit_stops(self._ctx.records))
+        return list(stops.asset_stops(self._ctx.records))
 
     def stop_text(self, key: str) -> str:
-        """What the result under ASSET/CUSTODIAN/SOURCE means for payouts."""
-        records, asset = self._ctx.records, key.partition("/")[0]
+        """What the reconciliation result under ASSET/CUSTODIAN/SOURCE means for payouts."""
+        records = self._ctx.records
+        asset = stops.asset_in_key(key)
         if not self.is_on:
             return stops.stop_text(records, key)
-        short = stops.shortfall(records, key)
+        shortfall = stops.shortfall(records, key)
         if self.is_stopped(asset):
-            remedy = stops.remedy(key, short) if short else "the venue's deficit is covered"
+            remedy = stops.remedy(key, shortfall) if shortfall else "the venue's deficit is covered"
             return f"stopped until {remedy}"
-        if short and short.covered_by:
-            return f"the shortfall counts until {stops.remedy(key, short)}"
-        if short and self._is_held(asset):
+        if shortfall and shortfall.covered_by:
+            return f"the shortfall counts until {stops.remedy(key, shortfall)}"
+        if shortfall and self._is_held(asset):
             return "payouts wait for the check after the start"
         if records.version(DEFICITS, asset):
             return "released by staff"
-        return "payouts go on, since the venue's equity covers it" if short else ""
+        return "payouts go on, since the venue's equity covers it" if shortfall else ""
 
     def report(self) -> None:
-        """Raise or clear the alarms."""
+        """Raise or clear the alarms for shortfalls, and for tests that could not run."""
         self._ctx.alarm("shortfall", self._shortfall_alarm())
         problems = self._problems()
         text = (
@@ -146,42 +163,53 @@ class Solvency:
         self._ctx.alarm("solvency", text if problems else "")
 
     def _shortfall_alarm(self) -> str:
-        records, stopped = self._ctx.records, self.asset_stops()
+        records = self._ctx.records
+        stopped = self.asset_stops()
         advice = "Find missing money or book the loss with `exctl ledger move`"
         if stopped:
-            found = {key: stops.shortfall(records, key) for key, _ in records.items(SHORTFALLS)}
-            remedies = {stops.remedy(k, x) for k, x in found.items() if x and not x.is_accepted}
+            remedies = set()
+            for key, _ in records.items(SHORTFALLS):
+                shortfall = stops.shortfall(records, key)
+                if shortfall and not shortfall.is_accepted:
+                    remedies.add(stops.remedy(key, shortfall))
             until = some_of(sorted(remedies)) if remedies else "new capital covers that"
             return (
                 f"{some_of([stop.reason for stop in stopped])}, so payouts are stopped until "
                 f"{until}. {advice}. To pay anyway, run `exctl funding release ASSET`"
             )
         shortfalls = stops.asset_stops(records)
-        covered = [x for x in shortfalls if not records.version(DEFICITS, x.target)]
-        if not covered:
+        within_equity = [stop for stop in shortfalls if not records.version(DEFICITS, stop.target)]
+        if not within_equity:
             return ""
         effect = "Payouts go on while the venue's equity covers that"
-        if held := {x.target for x in covered if self._is_held(x.target)}:
-            effect = f"Payouts of {some_of(held)} wait for the check after the start"
-        if covered == stops.unapproved_statements(records):
+        if held_assets := {stop.target for stop in within_equity if self._is_held(stop.target)}:
+            effect = f"Payouts of {some_of(held_assets)} wait for the check after the start"
+        if within_equity == stops.unapproved_statements(records):
             advice = "To confirm the statement, run `exctl funding release ASSET`"
-        return f"{some_of([x.reason for x in covered])}. {effect}. {advice}"
+        return f"{some_of([stop.reason for stop in within_equity])}. {effect}. {advice}"
 
     def _problems(self) -> dict[str, str]:
-        readings = self._readings.items() if self.is_on else ()
-        return {asset: last.problem for asset, last in readings if last.problem}
+        """Why the last test could not run, by asset."""
+        if not self.is_on:
+            return {}
+        return {asset: last.problem for asset, last in self._assessments.items() if last.problem}
 
-    async def _cover(self, asset: str) -> int:
-        """Money booked by hand may be at a custodian, so it counts only along with a shortfall."""
+    async def _net_equity(self, asset: str) -> int:
+        """The venue's equity less its shortfalls and its own withdrawals that were handed over.
+
+        Money booked by hand may be at a custodian, so it counts as missing only during a shortfall.
+        """
         leaving = await leaving_equity(self._books, asset, [SENDING, UNKNOWN])
-        answer = await self._ctx.client.call(GetBalanceSheetRequest(asset=asset))
-        is_short = bool(stops.shortfalls_of(self._ctx.records, asset))
-        amounts = (sheet.spare if is_short else sheet.equity for sheet in answer.sheets)
+        response = await self._ctx.client.call(GetBalanceSheetRequest(asset=asset))
+        has_shortfall = bool(stops.shortfalls_of(self._ctx.records, asset))
+        amounts = (sheet.spare if has_shortfall else sheet.equity for sheet in response.sheets)
         return sum(cash_amount(amount, "equity") for amount in amounts) - leaving
 
-    async def _record(self, asset: str, amount: int) -> None:
+    async def _record_deficit(self, asset: str, amount: int) -> None:
+        """Write an asset's deficit to the log, or delete it if `amount` is 0."""
         ctx = self._ctx
-        old, version = stops.deficit(ctx.records, asset), ctx.records.version(DEFICITS, asset)
+        old = stops.deficit(ctx.records, asset)
+        version = ctx.records.version(DEFICITS, asset)
         if amount:
             new = (old or Deficit()).changed_to(amount)
             if new != old:

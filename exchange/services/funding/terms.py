@@ -1,4 +1,7 @@
-"""The terms of each asset, kept as replicated records, and the checks of typed values."""
+"""Each asset's payment terms, such as fees and limits, and the validation of amounts and text.
+
+The terms are records in the replicated log.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,9 @@ from exchange.services.runtime import Context
 
 ASSETS_MAX = 2000
 COIN_DECIMALS = 8
-DELAY_HOURS, DELAY_HOURS_MAX = 24, 720
+DELAY_HOURS = 24
+"""The default time until a new allow-list address can be used."""
+DELAY_HOURS_MAX = 720
 AMOUNTS = (
     "deposit_fee",
     "deposit_min",
@@ -37,12 +42,14 @@ AMOUNTS = (
 
 
 class Terms(AssetTerms, frozen=True):
-    """The terms of one asset."""
+    """An asset's deposit and withdrawal settings: its custodian, fees, limits and pauses."""
 
     def message(self) -> pb.FundingAsset:
-        """As the API shows them."""
+        """The terms as an API message, with amounts as decimal text."""
         fields = msgspec.structs.asdict(self)
-        return pb.FundingAsset(**fields | {name: cash_text(fields[name]) for name in AMOUNTS})
+        for name in AMOUNTS:
+            fields[name] = cash_text(fields[name])
+        return pb.FundingAsset(**fields)
 
     def changes(self, old: Terms) -> str:
         """What differs from earlier terms, in words."""
@@ -64,11 +71,11 @@ class Terms(AssetTerms, frozen=True):
         return f"{cash_text(amount)} {self.asset}"
 
     def checked_amount(self, text: str, field: str) -> int:
-        """The cash units of a field. Raises ClientFault."""
-        return _amount(text, self.decimals, field)
+        """Parse an amount into cash units. Raises ClientFault if it has too many decimals."""
+        return _parse_amount(text, self.decimals, field)
 
     def amount(self, text: str, least: int, fee: int) -> int:
-        """The cash units of a request. Raises ClientFault."""
+        """Parse a payment's amount. Raises ClientFault unless it reaches `least` and tops `fee`."""
         amount = self.checked_amount(text, "amount")
         if amount < least:
             raise invalid("amount", f"{cash_text(amount)} is below the minimum, {self.text(least)}")
@@ -79,14 +86,15 @@ class Terms(AssetTerms, frozen=True):
 
 
 def checked_terms(given: pb.FundingAsset, custodians: Collection[str]) -> Terms:
-    """Terms with their defaults. Raises ClientFault."""
+    """Validate the terms that staff have given, and fill in the defaults. Raises ClientFault."""
     asset = given.asset.strip().upper()
     if not CURRENCY_PATTERN.fullmatch(asset):
         raise invalid("asset", f"{asset[:40]!r} must be 1 to 16 letters and digits, such as BTC")
-    usual = MINOR_DECIMALS.get(asset, COIN_DECIMALS)
-    decimals = given.decimals if given.HasField("decimals") else usual
+    default_decimals = MINOR_DECIMALS.get(asset, COIN_DECIMALS)
+    decimals = given.decimals if given.HasField("decimals") else default_decimals
     delay = given.address_delay_hours if given.HasField("address_delay_hours") else DELAY_HOURS
-    fields = {name: getattr(given, name) for name in Terms.__struct_fields__} | {
+    fields = {name: getattr(given, name) for name in Terms.__struct_fields__}
+    fields |= {
         "asset": asset,
         "custodian": one_of(given.custodian or MANUAL, custodians, "custodian"),
         "network": check.name(given.network.strip().upper(), "network") or asset,
@@ -94,7 +102,9 @@ def checked_terms(given: pb.FundingAsset, custodians: Collection[str]) -> Terms:
         "deposit_address": line(given.deposit_address, "deposit_address"),
         "address_delay_hours": check.at_most(delay, DELAY_HOURS_MAX, "address_delay_hours"),
     }
-    terms = Terms(**fields | {name: _amount(fields[name], decimals, name) for name in AMOUNTS})
+    for name in AMOUNTS:
+        fields[name] = _parse_amount(fields[name], decimals, name)
+    terms = Terms(**fields)
     if terms.custodian == MANUAL and not (terms.deposit_address or terms.deposits_paused):
         raise invalid("deposit_address", "is required for the manual custodian")
     if 0 < terms.daily_limit < terms.withdrawal_min:
@@ -103,27 +113,29 @@ def checked_terms(given: pb.FundingAsset, custodians: Collection[str]) -> Terms:
 
 
 def terms_of(records: Records, asset: str) -> Terms:
-    """The terms of an asset in any case. Raises ClientFault."""
+    """The terms of an asset, whose name may be in any case. Raises ClientFault if it has none."""
     if terms := records.decoded(ASSETS, asset.strip().upper(), Terms):
         return terms
-    known = ", ".join(key for key, _ in records.items(ASSETS)) or "none yet"
-    raise invalid("asset", f"{asset[:40]!r} is not open for payments; these are: {known:.300}")
+    choices = ", ".join(key for key, _ in records.items(ASSETS)) or "none yet"
+    raise invalid("asset", f"{asset[:40]!r} is not open for payments; these are: {choices:.300}")
 
 
 def untraded(ctx: Context[Any], asset: str) -> str:
     """A warning if no instrument is priced in an asset or delivers it; else ""."""
-    listed = (one for shard in ctx.shards for one in shard.directory.instruments())
-    traded = {name for one in listed for name in (one.currency, one.base_asset) if name}
+    traded: set[str] = set()
+    for shard in ctx.shards:
+        for instrument in shard.directory.instruments():
+            traded.update(name for name in (instrument.currency, instrument.base_asset) if name)
     if asset in traded:
         return ""
-    close = get_close_matches(asset, sorted(traded), 2)
-    return f"no instrument trades {asset}" + (
-        f"; did you mean {' or '.join(close)}?" if close else ""
-    )
+    warning = f"no instrument trades {asset}"
+    if similar := get_close_matches(asset, sorted(traded), 2):
+        warning += f"; did you mean {' or '.join(similar)}?"
+    return warning
 
 
 def line(text: str, field: str, *, required: bool = False) -> str:
-    """One line of up to 200 bytes, without hidden characters. Raises ClientFault."""
+    """Normalise a text field to one line of at most 200 printable bytes. Raises ClientFault."""
     text = check.text(" ".join(text.split()), field)
     if hidden := [char for char in text if not char.isprintable()]:
         raise invalid(field, f"has the invisible character {hidden[0]!a}; remove it")
@@ -132,7 +144,7 @@ def line(text: str, field: str, *, required: bool = False) -> str:
     return text
 
 
-def _amount(text: str, decimals: int, field: str) -> int:
+def _parse_amount(text: str, decimals: int, field: str) -> int:
     amount = cash_bound(text, field)
     if amount % 10 ** (CASH_DECIMALS - decimals):
         raise invalid(field, f"{cash_text(amount)} has more than {decimals} decimals")

@@ -1,1 +1,1 @@
-"""The signed proof of what the venue owes its accounts."""
+"""The proof of liabilities: a signed Merkle sum tree of what the venue owes its accounts."""

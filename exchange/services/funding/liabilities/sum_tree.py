@@ -17,19 +17,25 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 from exchange.api.v1.funding_service_pb2 import GetLiabilityProofResponse
 from exchange.rpc.translate.money import cash_text
 
-HALF, NODE_BYTES = 32, 64
+HALF = 32
+"""The bytes of each half of a node: first its hash, then its sum."""
+NODE_BYTES = 64
 FORMAT = "lockstep-liabilities-1"
 
 
 class Total(msgspec.Struct, frozen=True):
-    """What is owed of one asset, and the hash of its tree."""
+    """One asset's line in a proof of liabilities: the total owed, and its sum tree's root hash."""
 
     total: str
     root: str
 
 
 class Statement(msgspec.Struct, frozen=True):
-    """What is signed. `events` has the last event that counts, for each shard."""
+    """The document that the venue signs for a proof of liabilities, with each asset's total.
+
+    Attributes:
+        events: the number of the last event that counts, for each shard.
+    """
 
     format: str
     number: int
@@ -40,21 +46,23 @@ class Statement(msgspec.Struct, frozen=True):
 
 
 def leaf(salt: str, owner: str, asset: str, units: int) -> bytes:
-    """The node of a part of a balance."""
-    return sha256(f"\0{salt}\n{owner}\n{asset}\n{units}".encode()).digest() + units.to_bytes(HALF)
+    """The leaf node for a part of an account's balance."""
+    leaf_hash = sha256(f"\0{salt}\n{owner}\n{asset}\n{units}".encode()).digest()
+    return leaf_hash + units.to_bytes(HALF)
 
 
 def parent(left: bytes, right: bytes) -> bytes:
-    """The node above two."""
     units = int.from_bytes(left[HALF:]) + int.from_bytes(right[HALF:])
     return sha256(b"\1" + left + right).digest() + units.to_bytes(HALF)
 
 
 def levels(nodes: list[bytes]) -> Iterator[list[bytes]]:
-    """Every level from the leaves to the root. A node of zeros fills up an odd one."""
+    """Every level from the leaves to the root. A level of odd length is padded with a zero node."""
     while len(nodes) > 1:
-        yield (nodes := nodes + [bytes(NODE_BYTES)] * (len(nodes) % 2))
-        nodes = list(map(parent, nodes[::2], nodes[1::2]))
+        padding = [bytes(NODE_BYTES)] * (len(nodes) % 2)
+        level = nodes + padding
+        yield level
+        nodes = list(map(parent, level[::2], level[1::2]))
     yield nodes
 
 
@@ -64,25 +72,28 @@ def total_of(root: bytes) -> Total:
 
 
 def verify(proof: GetLiabilityProofResponse, public_key: str) -> tuple[Statement, Counter[str]]:
-    """The statement, and the cash units that it provably counts. Raises ValueError."""
-    text, counted = proof.signed.statement.encode(), Counter[str]()
+    """Check an account's proof. Raises ValueError if it is invalid.
+
+    Returns the statement, and the account's cash units that it provably counts, by asset.
+    """
+    text = proof.signed.statement.encode()
+    counted = Counter[str]()
     try:
         key = Ed25519PublicKey.from_public_bytes(bytes.fromhex(public_key))
         key.verify(bytes.fromhex(proof.signed.signature), text)
         statement = msgspec.json.decode(text, type=Statement)
-        if len({one.salt for one in proof.leaves}) < len(proof.leaves):
+        if len({part.salt for part in proof.leaves}) < len(proof.leaves):
             raise ValueError("a leaf is given twice")
-        for one in proof.leaves:
-            node = leaf(one.salt, proof.owner, one.asset, int(one.units))
-            for height, sibling in enumerate(map(bytes.fromhex, one.path)):
+        for part in proof.leaves:
+            node = leaf(part.salt, proof.owner, part.asset, int(part.units))
+            for height, sibling in enumerate(map(bytes.fromhex, part.path)):
                 if len(sibling) != NODE_BYTES:
                     raise ValueError(f"a node has {len(sibling)} bytes instead of {NODE_BYTES}")
-                node = (
-                    parent(sibling, node) if one.position >> height & 1 else parent(node, sibling)
-                )
-            if total_of(node) != statement.assets.get(one.asset):
-                raise ValueError(f"the balance in {one.asset!r} is not part of the signed total")
-            counted[one.asset] += int(one.units)
+                is_right_child = (part.position >> height) & 1
+                node = parent(sibling, node) if is_right_child else parent(node, sibling)
+            if total_of(node) != statement.assets.get(part.asset):
+                raise ValueError(f"the balance in {part.asset!r} is not part of the signed total")
+            counted[part.asset] += int(part.units)
     except InvalidSignature:
         raise ValueError("the signature does not match the statement and the key") from None
     except (OverflowError, msgspec.DecodeError) as error:

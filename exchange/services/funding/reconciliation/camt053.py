@@ -17,8 +17,8 @@ _AMOUNT = re.compile(r"\+?(\d{1,18}\.?\d{0,5}|\.\d{1,5})", re.ASCII)
 _SIGNS = {"CRDT": 1, "DBIT": -1}
 
 
-class _Statement(NamedTuple):
-    """One `Stmt`."""
+class _CamtStatement(NamedTuple):
+    """One `Stmt` element of a camt.053 file: a bank account's balances and transactions."""
 
     currency: str
     account: str
@@ -30,21 +30,21 @@ class _Statement(NamedTuple):
 
 def read_camt053(text: str) -> list[StatedBalance]:
     """One balance per currency, over all accounts and days. Raises ValueError."""
-    root = _parse(text)
-    numbers = {entry: number for number, entry in enumerate(root.iter("Ntry"), 1)}
-    by_currency = defaultdict[str, list[_Statement]](list)
+    root = _parse_xml(text)
+    entry_numbers = {entry: number for number, entry in enumerate(root.iter("Ntry"), 1)}
+    by_currency = defaultdict[str, list[_CamtStatement]](list)
     for number, element in enumerate(root.iterfind(".//BkToCstmrStmt/Stmt"), 1):
         try:
-            one = _statement(element, numbers)
+            statement = _read_statement(element, entry_numbers)
         except ValueError as error:
             raise ValueError(f"statement {number}: {error}") from error
-        by_currency[one.currency].append(one)
+        by_currency[statement.currency].append(statement)
     if not by_currency:
         raise ValueError("has no BkToCstmrStmt/Stmt; export camt.053, not camt.052 or camt.054")
-    return [_total(statements) for statements in by_currency.values()]
+    return [_combine(statements) for statements in by_currency.values()]
 
 
-def _parse(text: str) -> ET.Element:
+def _parse_xml(text: str) -> ET.Element:
     if "<!DOCTYPE" in text:
         raise ValueError("a DOCTYPE and entities are not allowed; remove them")
     try:
@@ -52,100 +52,123 @@ def _parse(text: str) -> ET.Element:
     except ET.ParseError as error:
         raise ValueError(f"is not complete XML ({error}); download it again") from error
     for element in root.iter():
-        element.tag = element.tag.rpartition("}")[2]  # each version has its own namespace
+        # The namespace is dropped, because each version of camt.053 has its own.
+        _, _, local_name = element.tag.rpartition("}")
+        element.tag = local_name
     return root
 
 
-def _total(statements: list[_Statement]) -> StatedBalance:
-    statements = sorted(statements, key=lambda one: (one.account, one.date))
+def _combine(statements: list[_CamtStatement]) -> StatedBalance:
+    """Join the consecutive days of each account, and add up the accounts of one currency."""
+    statements = sorted(statements, key=lambda statement: (statement.account, statement.date))
     for first, second in pairwise(statements):
         if first.account == second.account and first.closing != second.opening:
             raise ValueError(
                 f"account {first.account} closes {first.date} at {first.closing}, but opens "
                 f"{second.date} at {second.opening}; a statement is missing or repeated"
             )
-    days = {one.account: one.date for one in statements}
-    early, late = min(days, key=days.__getitem__), max(days, key=days.__getitem__)
-    if early != late:
+    newest_by_account = {statement.account: statement for statement in statements}
+    last_statements = list(newest_by_account.values())
+    earliest = min(last_statements, key=lambda statement: statement.date)
+    latest = max(last_statements, key=lambda statement: statement.date)
+    if earliest.date != latest.date:
         raise ValueError(
-            f"accounts {early} and {late} close on different days, {days[early]} and "
-            f"{days[late]}; export all accounts up to the same day"
+            f"accounts {earliest.account} and {latest.account} close on different days, "
+            f"{earliest.date} and {latest.date}; export all accounts up to the same day"
         )
-    closing = {one.account: one.closing for one in statements}
+    closing = sum(statement.closing for statement in last_statements)
     return StatedBalance(
         asset=statements[0].currency,
-        balance=f"{sum(closing.values()):f}",
-        date=days[late],
+        balance=f"{closing:f}",
+        date=latest.date,
         itemized=True,
-        transactions=[line for one in statements for line in one.transactions],
+        transactions=[line for statement in statements for line in statement.transactions],
     )
 
 
-def _statement(element: ET.Element, numbers: dict[ET.Element, int]) -> _Statement:
-    balances = {_text(one, "Tp/CdOrPrtry/Cd"): one for one in element.iterfind("Bal")}
-    last = balances.get("CLBD")
-    if last is None or not _date(last, "Dt"):
+def _read_statement(element: ET.Element, entry_numbers: dict[ET.Element, int]) -> _CamtStatement:
+    balances = {_text(balance, "Tp/CdOrPrtry/Cd"): balance for balance in element.iterfind("Bal")}
+    closing_element = balances.get("CLBD")
+    if closing_element is None or not _date(closing_element, "Dt"):
         raise ValueError("has no dated closing booked balance (CLBD); export it in one piece")
-    currency = _currency(last)
-    closing, transactions = _signed(last, currency), []
+    currency = _currency(closing_element)
+    closing = _signed_amount(closing_element, currency)
+    transactions = []
     for entry in element.iterfind("Ntry"):
         try:
-            transactions += list(_transactions(entry, currency, numbers[entry]))
+            transactions += list(_booked_transactions(entry, currency, entry_numbers[entry]))
         except ValueError as error:
-            raise ValueError(f"entry {numbers[entry]}: {error}") from error
-    moved = sum(Decimal(one.amount) for one in transactions)
-    first = balances.get("OPBD", balances.get("PRCD"))
-    opening = closing - moved if first is None else _signed(first, currency)
-    if opening + moved != closing:
+            raise ValueError(f"entry {entry_numbers[entry]}: {error}") from error
+    net_change = sum(Decimal(transaction.amount) for transaction in transactions)
+    opening_element = balances.get("OPBD", balances.get("PRCD"))
+    if opening_element is None:
+        opening = closing - net_change
+    else:
+        opening = _signed_amount(opening_element, currency)
+    if opening + net_change != closing:
         raise ValueError(
-            f"the opening balance {opening} and entries of {moved} do not give the closing "
+            f"the opening balance {opening} and entries of {net_change} do not give the closing "
             f"balance {closing}; export all its entries"
         )
     account = _text(element, "Acct/Id/IBAN", "Acct/Id/Othr/Id")
-    return _Statement(currency, account, _date(last, "Dt"), opening, closing, transactions)
+    date = _date(closing_element, "Dt")
+    return _CamtStatement(currency, account, date, opening, closing, transactions)
 
 
-def _transactions(entry: ET.Element, currency: str, row: int) -> Iterator[StatedTransaction]:
-    """The indicator of a reversal already has the direction in which it was booked."""
-    if not (status := _text(entry, "Sts", "Sts/Cd")):
+def _booked_transactions(entry: ET.Element, currency: str, row: int) -> Iterator[StatedTransaction]:
+    """The transactions of one `Ntry`, if the bank has booked it.
+
+    A reversal needs no special case: its indicator has the direction in which it was booked.
+    """
+    status = _text(entry, "Sts", "Sts/Cd")
+    if not status:
         raise ValueError("has no status code (Sts)")
     if status != "BOOK":
         return
-    for element, amount in _parts(entry, currency):
-        key = quoted_id(" ".join(x.text or "" for x in element.iter("EndToEndId")))
+    for element, amount in _split_batch(entry, currency):
+        end_to_end_ids = " ".join(child.text or "" for child in element.iter("EndToEndId"))
         yield StatedTransaction(
             row=row,
             amount=f"{amount:f}",
             date=_date(entry, "BookgDt"),
-            payment_id=key or quoted_id(" ".join(element.itertext())),
+            payment_id=quoted_id(end_to_end_ids) or quoted_id(" ".join(element.itertext())),
             reference=short_reference(_text(element, ".//AcctSvcrRef")),
         )
 
 
-def _parts(entry: ET.Element, currency: str) -> Iterator[tuple[ET.Element, Decimal]]:
-    """Split a batch by its details. What they leave, such as a charge, is a part of its own."""
-    rest, details = _signed(entry, currency), entry.findall("NtryDtls/TxDtls")
+def _split_batch(entry: ET.Element, currency: str) -> Iterator[tuple[ET.Element, Decimal]]:
+    """Split a batch entry by its details. A remainder, such as a charge, is a part of its own."""
+    remainder = _signed_amount(entry, currency)
+    details = entry.findall("NtryDtls/TxDtls")
     if len(details) <= 1:
-        yield entry, rest
+        yield entry, remainder
         return
-    for one in details:
-        paths = ("Amt", "AmtDtls/TxAmt/Amt", "AmtDtls/InstdAmt/Amt")
-        if path := next((x for x in paths if _currency(one, x) == currency), ""):
-            amount = _signed(one, currency, path, _text(entry, "CdtDbtInd"))
-            rest -= amount
-            yield one, amount
-    if rest:
-        yield ET.Element("TxDtls"), rest
+    amount_paths = ("Amt", "AmtDtls/TxAmt/Amt", "AmtDtls/InstdAmt/Amt")
+    for detail in details:
+        paths_in_currency = (path for path in amount_paths if _currency(detail, path) == currency)
+        if amount_path := next(paths_in_currency, ""):
+            amount = _signed_amount(detail, currency, amount_path, _text(entry, "CdtDbtInd"))
+            remainder -= amount
+            yield detail, amount
+    if remainder:
+        yield ET.Element("TxDtls"), remainder
 
 
-def _signed(element: ET.Element, currency: str, path: str = "Amt", side: str = "") -> Decimal:
-    amount, side = _text(element, path), _text(element, "CdtDbtInd") or side
+def _signed_amount(
+    element: ET.Element, currency: str, path: str = "Amt", default_side: str = ""
+) -> Decimal:
+    """An element's amount, which is negative for a debit."""
+    amount = _text(element, path)
+    side = _text(element, "CdtDbtInd") or default_side
     if not _AMOUNT.fullmatch(amount):
         raise ValueError(f"Amt {amount[:40]!r} is not a number such as 1250.50")
     if side not in _SIGNS:
         raise ValueError(f"CdtDbtInd {side[:40]!r} is neither CRDT nor DBIT")
-    if (found := _currency(element, path)) != currency:
-        raise ValueError(f"{amount} is in {found!r}, but the closing balance is in {currency!r}")
+    amount_currency = _currency(element, path)
+    if amount_currency != currency:
+        raise ValueError(
+            f"{amount} is in {amount_currency!r}, but the closing balance is in {currency!r}"
+        )
     return Decimal(amount) * _SIGNS[side]
 
 
@@ -159,6 +182,6 @@ def _date(element: ET.Element, path: str) -> str:
 
 
 def _text(element: ET.Element, *paths: str) -> str:
-    """The first that is not empty."""
+    """The text at the first of the paths that has any, or ""."""
     texts = (element.findtext(path, "").strip() for path in paths)
     return next(filter(None, texts), "")

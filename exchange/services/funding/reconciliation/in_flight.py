@@ -1,9 +1,10 @@
-"""Finds the payments that a custodian's balance and the books may count differently."""
+"""Finds the payments in flight: those that a custodian and the ledger may count differently."""
 
 from __future__ import annotations
 
 import asyncio
 from collections import Counter
+from itertools import compress
 from typing import Any
 
 from exchange.api.v1.accounting_service_pb2 import ListJournalLinesRequest
@@ -25,62 +26,82 @@ from exchange.services.funding.payment import (
 from exchange.services.funding.reconciliation.verdict import Flight
 from exchange.services.funding.schema import PAYMENTS
 
-CUSTODY, UNPAID = "custody:", "owed:withdrawals"
-ASKED_MAX, LINES_MAX, PAGE_LINES = 50, 200_000, 10_000
+CUSTODY = "custody:"
+"""The prefix of a custodian's account in the ledger."""
+UNPAID = "owed:withdrawals"
+"""The ledger account of withdrawals that are debited but not paid."""
+ASKED_MAX = 50
+"""A custodian is asked for the status of this many of its oldest open withdrawals."""
+LINES_MAX = 200_000
+PAGE_LINES = 10_000
 
 
 async def flights_now(
     books: Books, name: str, asset: str, since_ns: int, custodian: Custodian | None
 ) -> list[Flight]:
-    """Open payments, and those that changed while the two balances were read.
+    """The open payments at custodian `name`, and those that changed while the balances were read.
 
-    A withdrawal that its custodian has still not paid explains nothing.
+    If `custodian` is given, it is asked about the withdrawals. One that it has still not paid
+    explains no difference, and is left out.
     """
     is_moving = PAYMENTS.c.state.in_(OPEN) | (PAYMENTS.c.updated_ns >= since_ns)
-    flights, sent = [], []
-    for one in await books.where(is_moving, custodian=name, asset=asset):
-        is_taken_back = one.kind == DEPOSIT and one.state in {FAILED, REVERSED}
-        if one.state in {SENDING, UNKNOWN}:
-            sent.append(one)
-        elif one.updated_ns >= since_ns and (one.custody or is_taken_back):
-            amount = one.custody or one.amount
-            flights += [Flight(one.id, amount), Flight(one.id, -amount)]
-        elif one.kind == DEPOSIT and not one.custody:
-            flights.append(Flight(one.id, one.amount))
+    flights = []
+    handed_over = []
+    for payment in await books.where(is_moving, custodian=name, asset=asset):
+        is_taken_back = payment.kind == DEPOSIT and payment.state in {FAILED, REVERSED}
+        if payment.state in {SENDING, UNKNOWN}:
+            handed_over.append(payment)
+        elif payment.updated_ns >= since_ns and (payment.custody or is_taken_back):
+            # Either balance may have counted it first, so it is listed with both signs.
+            amount = payment.custody or payment.amount
+            flights += [Flight(payment.id, amount), Flight(payment.id, -amount)]
+        elif payment.kind == DEPOSIT and not payment.custody:
+            flights.append(Flight(payment.id, payment.amount))
     if custodian:
-        answers = await asyncio.gather(*(_may_be_paid(custodian, x) for x in sent[:ASKED_MAX]))
-        sent[:ASKED_MAX] = [one for one, may in zip(sent, answers, strict=False) if may]
-    return flights + [Flight(one.id, -one.net) for one in sent]
+        asked = handed_over[:ASKED_MAX]
+        not_asked = handed_over[ASKED_MAX:]
+        answers = await asyncio.gather(*(_may_be_paid(custodian, payment) for payment in asked))
+        handed_over = [*compress(asked, answers), *not_asked]
+    return flights + [Flight(payment.id, -payment.net) for payment in handed_over]
 
 
 async def flights_on(
     books: Books, name: str, asset: str, date: str, now: list[Flight]
 ) -> list[Flight]:
-    """At a day's end: also what was booked later, but no withdrawal that was requested later."""
-    lines = await _journal_since(books, asset, date)
-    booked, newer = Counter[str](), set()
-    for line in (line for line in lines if line.date > date):
+    """The payments that were in flight at the end of a business date.
+
+    These are the ones in flight `now` and those that the ledger booked after that date, without
+    the withdrawals that were also requested after it.
+    """
+    booked_later = Counter[str]()
+    requested_later = set()
+    for line in await _journal_since(books, asset, date):
+        if line.date <= date:
+            continue
         if line.name == CUSTODY + name:
-            booked[line.reference] += _change(line)
-        elif (line.kind, line.name) == (WITHDRAWAL, UNPAID) and line.credit:
-            newer.add(line.reference)
-    newer -= {one.id for one in await books.where(asset=asset, note=BOOKED_LATE)}
-    flights = dict.fromkeys([*now, *map(Flight._make, booked.items())])
-    return [one for one in flights if one.amount and one.id not in newer]
+            booked_later[line.reference] += _net_debit(line)
+        elif line.kind == WITHDRAWAL and line.name == UNPAID and line.credit:
+            requested_later.add(line.reference)
+    # A lost payout was paid before staff booked it, so its journal line does not date it.
+    lost_payouts = await books.where(asset=asset, note=BOOKED_LATE)
+    requested_later -= {payment.id for payment in lost_payouts}
+    later_flights = [Flight(reference, amount) for reference, amount in booked_later.items()]
+    distinct = dict.fromkeys([*now, *later_flights])
+    return [flight for flight in distinct if flight.amount and flight.id not in requested_later]
 
 
 async def entries_between(
     books: Books, name: str, asset: str, first: str, last: str
 ) -> list[Flight]:
-    """What the ledger has booked at a custodian on some days."""
+    """The ledger's entries for a custodian from the date `first` through the date `last`."""
     return [
-        Flight(line.reference, _change(line))
+        Flight(line.reference, _net_debit(line))
         for line in await _journal_since(books, asset, first)
         if line.name == CUSTODY + name and line.date <= last
     ]
 
 
-def _change(line: Any) -> int:
+def _net_debit(line: Any) -> int:
     return cash_amount(line.debit, "debit") - cash_amount(line.credit, "credit")
 
 
@@ -88,13 +109,16 @@ async def _journal_since(books: Books, asset: str, date: str) -> list[Any]:
     request = ListJournalLinesRequest(asset=asset, start_date=date, page_size=PAGE_LINES)
     lines = await books.ctx.client.rows(request, limit=LINES_MAX + 1)
     if len(lines) > LINES_MAX:
-        why = f"the journal has over {LINES_MAX:,} lines of {asset} since {date}; use a newer day"
-        raise invalid("date", why)
+        raise invalid(
+            "date",
+            f"the journal has over {LINES_MAX:,} lines of {asset} since {date}; use a newer day",
+        )
     return lines
 
 
-async def _may_be_paid(custodian: Custodian, one: Payment) -> bool:
+async def _may_be_paid(custodian: Custodian, withdrawal: Payment) -> bool:
     try:
-        return (await custodian.withdrawal("status", one)).status == COMPLETED
-    except CustodyUnavailable:  # `keep_sending` raises the alarm
-        return True
+        outcome = await custodian.withdrawal("status", withdrawal)
+    except CustodyUnavailable:
+        return True  # The loop that sends withdrawals raises the alarm.
+    return outcome.status == COMPLETED

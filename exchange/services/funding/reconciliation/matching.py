@@ -1,4 +1,7 @@
-"""Judges a list of transactions: a payment in flight counts only if it is listed."""
+"""Matches a statement's transactions with the venue's payments and ledger entries.
+
+With such a list, a payment in flight explains a difference only if it is listed.
+"""
 
 from __future__ import annotations
 
@@ -24,12 +27,12 @@ from exchange.services.funding.reconciliation.verdict import (
 
 @dataclass
 class Matches:
-    """What a statement's transactions come to.
+    """The result of matching a bank statement's transactions with the venue's payments.
 
     Attributes:
-        counted: the flights that the custodian has booked.
-        undecided: those that the list cannot decide.
-        unmatched: each with the reason.
+        counted: the payments in flight that the custodian has booked.
+        undecided: the payments in flight that the list cannot decide.
+        unmatched: the transactions that match nothing, each with the reason.
         unclaimed: withdrawals that the custodian has paid, and that could still be handed over.
         lost: the ids of withdrawals that it has paid, and that the venue lacks or has refunded.
     """
@@ -41,15 +44,19 @@ class Matches:
     lost: list[str] = field(default_factory=list)
 
     def verdict(self, difference: int, *, rounding: int = 0, fees: int = 0) -> Verdict:
-        """An unmatched debit is never in order, since an unknown credit can hide it."""
-        rest = difference - sum(one.amount for one in self.counted)
-        found = judge(rest, self.undecided, is_live=False, rounding=rounding, fees=fees)
-        result = found.result
-        if result != SHORTFALL and any(one.amount < 0 for one, _ in self.unmatched):
+        """Judge the difference that the matched transactions leave.
+
+        An unmatched debit never passes, because an unknown credit can hide it in the balance.
+        """
+        remainder = difference - sum(flight.amount for flight in self.counted)
+        verdict = judge(remainder, self.undecided, is_live=False, rounding=rounding, fees=fees)
+        result = verdict.result
+        has_unmatched_debit = any(transaction.amount < 0 for transaction, _ in self.unmatched)
+        if result != SHORTFALL and has_unmatched_debit:
             result = UNCLEAR
         elif result == MATCHED and self.counted:
             result = EXPLAINED
-        return Verdict(result, [*self.counted, *found.flights], found.unexplained)
+        return Verdict(result, [*self.counted, *verdict.flights], verdict.unexplained)
 
 
 def match(
@@ -58,89 +65,120 @@ def match(
     booked: Sequence[Flight],
     fees_id: str = "",
 ) -> Matches:
-    """Match by payment, and what names none by its amount.
+    """Match each transaction with the payment that it names, or else by its amount.
 
     Args:
-        transactions: the statement's.
+        transactions: the statement's transactions.
         flights: what the books did not have at the statement's end. A payment that changed during
             the run is in it with both signs.
         booked: the ledger's entries for the custodian in the statement's period.
-        fees_id: that of the network fees, which are booked in sums.
+        fees_id: the id under which the network fees are booked, in sums.
     """
-    found, every = Matches(), set(flights)
-    found.undecided = [x for x in flights if x.id == fees_id or Flight(x.id, -x.amount) in every]
-    waiting, seen, unnamed = every - set(found.undecided), set(), []
-    for one in _without_returns(transactions):
-        if (payment := one.payment) is None:
-            unnamed.append(one)
+    matches = Matches()
+    all_flights = set(flights)
+    matches.undecided = [
+        flight
+        for flight in flights
+        if flight.id == fees_id or Flight(flight.id, -flight.amount) in all_flights
+    ]
+    decidable = all_flights - set(matches.undecided)
+    listed_ids = set()
+    to_match_by_amount = []
+    for transaction in _without_returns(transactions):
+        payment = transaction.payment
+        # A transaction with another amount than its payment's may be the bank's charge for it.
+        if payment is None or transaction.amount != _statement_amount(payment):
+            to_match_by_amount.append(transaction)
             continue
-        flight = Flight(payment.id, payment.amount if payment.kind == DEPOSIT else -payment.net)
-        if one.amount != flight.amount:
-            unnamed.append(one)  # such as the bank's charge for it
-            continue
+        flight = Flight(payment.id, transaction.amount)
         is_unclaimed = payment.kind == WITHDRAWAL and payment.state in {REVIEW, APPROVED}
         if is_unclaimed:
-            found.unclaimed.append(payment)
-        if payment.id in seen:
-            found.unmatched.append((one, f"{payment.id} is listed twice"))
-        elif flight in waiting or is_unclaimed:
-            found.counted.append(flight)
-        elif payment.custody != one.amount and flight not in every:
-            found.unmatched.append((one, f"{payment.id} is {payment.state} at the venue"))
-        seen.add(payment.id)
-    unlisted = [x for x in sorted(waiting) if x.id not in seen]
-    _match_amounts(found, unnamed, unlisted, [x for x in booked if x.id not in seen])
-    found.unmatched.sort(key=lambda pair: pair[0].row)
-    found.lost = _lost(transactions)
-    return found
+            matches.unclaimed.append(payment)
+        if payment.id in listed_ids:
+            matches.unmatched.append((transaction, f"{payment.id} is listed twice"))
+        elif flight in decidable or is_unclaimed:
+            matches.counted.append(flight)
+        elif payment.custody != transaction.amount and flight not in all_flights:
+            matches.unmatched.append((transaction, f"{payment.id} is {payment.state} at the venue"))
+        listed_ids.add(payment.id)
+    unlisted_flights = [flight for flight in sorted(decidable) if flight.id not in listed_ids]
+    unlisted_entries = [entry for entry in booked if entry.id not in listed_ids]
+    _match_by_amount(matches, to_match_by_amount, unlisted_flights, unlisted_entries)
+    matches.unmatched.sort(key=_statement_row)
+    matches.lost = _lost_payout_ids(transactions)
+    return matches
 
 
-def _lost(transactions: Sequence[Transaction]) -> list[str]:
-    """A payout that came back is not lost, also if the bank has charged for that."""
-    listed = {(one.payment_id, one.amount) for one in transactions}
-    lost = {
-        one.payment_id
-        for one in transactions
-        if one.payment_id.startswith("W")
-        and one.amount < 0
-        and (not one.payment or one.payment.state in {CANCELED, REJECTED})
-    }
-    return sorted(lost - {key for key, amount in listed if amount > 0 and (key, -amount) in listed})
+def _statement_amount(payment: Payment) -> int:
+    """The amount with which a payment appears on its custodian's statement."""
+    return payment.amount if payment.kind == DEPOSIT else -payment.net
+
+
+def _statement_row(unmatched: tuple[Transaction, str]) -> int:
+    transaction, _ = unmatched
+    return transaction.row
+
+
+def _lost_payout_ids(transactions: Sequence[Transaction]) -> list[str]:
+    """The ids of the paid withdrawals that the venue lacks or has refunded.
+
+    A payout that came back is not lost, even if the bank has charged for the return.
+    """
+    listed = {(transaction.payment_id, transaction.amount) for transaction in transactions}
+    lost_ids = set()
+    for transaction in transactions:
+        is_payout = transaction.payment_id.startswith("W") and transaction.amount < 0
+        payment = transaction.payment
+        if is_payout and (not payment or payment.state in {CANCELED, REJECTED}):
+            lost_ids.add(transaction.payment_id)
+    returned_ids = {key for key, amount in listed if amount > 0 and (key, -amount) in listed}
+    return sorted(lost_ids - returned_ids)
 
 
 def _without_returns(transactions: Sequence[Transaction]) -> Iterator[Transaction]:
     """Leave out each pair of a payment and its return, unless the books still have it as paid."""
-    listed = Counter((x.payment.id, x.amount) for x in transactions if x.payment)
-    pairs = {(key, amount): min(n, listed[key, -amount]) for (key, amount), n in listed.items()}
-    for one in transactions:
-        if one.payment and not one.payment.custody and pairs[one.payment.id, one.amount]:
-            pairs[one.payment.id, one.amount] -= 1
-        elif one.amount:
-            yield one
+    listed = Counter(
+        (transaction.payment.id, transaction.amount)
+        for transaction in transactions
+        if transaction.payment
+    )
+    pairs_left = {
+        (key, amount): min(count, listed[key, -amount]) for (key, amount), count in listed.items()
+    }
+    for transaction in transactions:
+        payment = transaction.payment
+        if payment and not payment.custody and pairs_left[payment.id, transaction.amount]:
+            pairs_left[payment.id, transaction.amount] -= 1
+        elif transaction.amount:
+            yield transaction
 
 
-def _match_amounts(
-    found: Matches, unnamed: list[Transaction], flights: list[Flight], booked: list[Flight]
+def _match_by_amount(
+    matches: Matches, transactions: list[Transaction], flights: list[Flight], entries: list[Flight]
 ) -> None:
-    """Each entry explains one transaction. An amount alone never shows a withdrawal as paid."""
-    entries = Counter(one.amount for one in booked)
-    waiting = defaultdict[int, list[Flight]](list)
+    """Match each transaction with one ledger entry or payment in flight of the same amount.
+
+    An amount alone never shows a withdrawal as paid.
+    """
+    entries_left = Counter(entry.amount for entry in entries)
+    flights_by_amount = defaultdict[int, list[Flight]](list)
     for flight in flights:
-        if not quoted_id(flight.id).startswith("W"):
-            waiting[flight.amount].append(flight)
-    for one in unnamed:
-        if entries[one.amount]:
-            entries[one.amount] -= 1
-        elif waiting[one.amount]:
-            found.counted.append(waiting[one.amount].pop())
+        is_withdrawal = quoted_id(flight.id).startswith("W")
+        if not is_withdrawal:
+            flights_by_amount[flight.amount].append(flight)
+    for transaction in transactions:
+        amount = transaction.amount
+        if entries_left[amount]:
+            entries_left[amount] -= 1
+        elif flights_by_amount[amount]:
+            matches.counted.append(flights_by_amount[amount].pop())
         else:
-            found.unmatched.append((one, _why_unmatched(one)))
+            matches.unmatched.append((transaction, _unmatched_reason(transaction)))
 
 
-def _why_unmatched(one: Transaction) -> str:
-    if payment := one.payment:
-        amount = payment.amount if payment.kind == DEPOSIT else -payment.net
-        return f"{payment.id} is for {cash_text(amount)}"
-    if one.payment_id:
-        return f"the venue has no payment {one.payment_id} in this asset at this custodian"
+def _unmatched_reason(transaction: Transaction) -> str:
+    if payment := transaction.payment:
+        return f"{payment.id} is for {cash_text(_statement_amount(payment))}"
+    if transaction.payment_id:
+        return f"the venue has no payment {transaction.payment_id} in this asset at this custodian"
     return "it names no payment, and no ledger entry has its amount"

@@ -1,6 +1,10 @@
-"""Runs reconciliations, keeps their newest results, and records shortfalls in the log.
+"""Runs custody reconciliations, stores their newest results, and records shortfalls in the log.
 
-Payments go on meanwhile. Whatever changes between the two readings counts as in flight.
+Payments go on during a run. Whatever changes between reading the custodian's balance and reading
+the ledger counts as in flight.
+
+A result, called `row` here, is for one asset, custodian and source. The source is `LIVE` if the
+custodian was asked, and `STATEMENT` if staff imported the balance.
 """
 
 from __future__ import annotations
@@ -74,15 +78,21 @@ from exchange.services.runtime.lookups import timestamp
 LEDGER_S = 20.0
 SHOWN_MAX = 20
 SOON_S = 60.0
-"""Until the first run, and between runs while something is wrong."""
+"""The longest wait for the first run, and between runs while something is wrong."""
 UNCLEAR_RUNS = 3
 """This many unclear results in a row raise the alarm."""
 STATEMENT_DAYS = 35
 """For how long a statement stands in for a custodian that has never reported a balance."""
 
 
-class _Run(NamedTuple):
-    """`today` is the business date, for a statement's rows that have none."""
+class _RunOptions(NamedTuple):
+    """The circumstances of a reconciliation run, which decide whether it may end a payout stop.
+
+    Attributes:
+        by_staff: staff started it, and not the schedule.
+        needs_approval: a second approver must confirm the end of a shortfall.
+        today: the business date, for a statement's rows that have none.
+    """
 
     by_staff: bool = False
     needs_approval: bool = False
@@ -90,7 +100,11 @@ class _Run(NamedTuple):
 
 
 class Reconciler:
-    """One run at a time."""
+    """Compares each custodian's balance with the general ledger, and records any shortfall.
+
+    The balance comes from the custodian's answer, in `ask`, or from a statement, in `check`. Only
+    one comparison runs at a time.
+    """
 
     def __init__(
         self,
@@ -101,376 +115,483 @@ class Reconciler:
         lost: LostPayouts | None = None,
     ) -> None:
         self._solvency = solvency or Solvency(books)
-        self._lost = lost or LostPayouts(books, ForkPause(books))
-        self._books, self._ctx, self._unconfirmed = books, books.ctx, unconfirmed
-        self._custodians = {ledger_name(name): one for name, one in custodians.items()}
-        self._running = asyncio.Lock()
-        self._costs: dict[str, int] = {}
-        self._problems: dict[str, str] = {}
-        self._unclear: dict[str, int] = {}
+        self._lost_payouts = lost or LostPayouts(books, ForkPause(books))
+        self._books = books
+        self._ctx = books.ctx
+        self._unconfirmed = unconfirmed
+        self._custodians = {ledger_name(name): custodian for name, custodian in custodians.items()}
+        self._run_lock = asyncio.Lock()
+        self._posted_costs: dict[str, int] = {}  # Network fees in the log, by CUSTODIAN/ASSET.
+        self._problems: dict[str, str] = {}  # Alarm texts, by `_result_key`.
+        self._unclear_streaks: dict[str, int] = {}  # Unclear results in a row, by `_result_key`.
 
     async def start(self) -> None:
         """Hold the payouts of each custodian that has reported a balance before."""
-        holdings = await self._holdings()
-        for row in await self.results() if self._ctx.config.reconcile else ():
-            place = row.asset, row.custodian
-            if row.source == LIVE and row.custodian in self._custodians and place in holdings:
-                self._unconfirmed.former[place] = row
+        networks = await self._networks()
+        if self._ctx.config.reconcile:
+            for row in await self.results():
+                holding = (row.asset, row.custodian)
+                if row.source == LIVE and row.custodian in self._custodians and holding in networks:
+                    self._unconfirmed.former[holding] = row
         self.report()
 
     async def results(self) -> list[pb.Reconciliation]:
-        """The newest of each asset, custodian and source. The log's shortfalls override them."""
-        rows, records = await self._books.store.rows(RECONCILIATIONS.select()), self._ctx.records
-        found = {row.key: pb.Reconciliation.FromString(row.result) for row in rows}
+        """The newest result of each asset, custodian and source.
+
+        A shortfall in the log overrides a missing or clean result, since the store may be older.
+        """
+        stored = await self._books.store.rows(RECONCILIATIONS.select())
+        records = self._ctx.records
+        results = {row.key: pb.Reconciliation.FromString(row.result) for row in stored}
         for key, _ in records.items(SHORTFALLS):
-            row, short = found.get(key), shortfall(records, key) or Shortfall()
-            if not row or (row.result in {MATCHED, EXPLAINED} and not short.is_covered):
-                result = MATCHED if short.is_insolvent and not short.amount else SHORTFALL
-                found[key] = row = pb.Reconciliation(result=result, date=short.date)
-                row.asset, _, rest = key.partition("/")
-                row.custodian, _, row.source = rest.partition("/")
-                row.unexplained = cash_text(-short.amount)
-        for key, row in found.items():
+            row = results.get(key)
+            logged = shortfall(records, key) or Shortfall()
+            if not row or (row.result in {MATCHED, EXPLAINED} and not logged.is_covered):
+                results[key] = _result_of_shortfall(key, logged)
+        for key, row in results.items():
             row.stop = self._solvency.stop_text(key)
-        return [found[key] for key in sorted(found)]
+        return [results[key] for key in sorted(results)]
 
     async def ask(self, only: str = "", *, by_staff: bool) -> list[pb.Reconciliation]:
-        """Reconcile with the custodians' own answers, for one asset or all."""
-        only, found = only and terms_of(self._ctx.records, only).asset, []
-        holdings: dict[tuple[str, str], str | None] = {**await self._holdings()}
-        if by_staff:  # show also what only a statement can check
-            booked = await self._booked(only)
-            holdings |= {key: holdings.get(key) for key in booked if key[1] != UNASSIGNED}
-        for (asset, name), network in sorted(holdings.items()):
+        """Ask the custodians for their balances and reconcile them, for the asset `only` or all."""
+        if only:
+            only = terms_of(self._ctx.records, only).asset
+        results = []
+        networks: dict[tuple[str, str], str | None] = {**await self._networks()}
+        if by_staff:
+            # Staff also see the holdings that only a statement can check. Those have no network.
+            for asset, custodian in await self._ledger_balances(only):
+                if custodian != UNASSIGNED:
+                    networks.setdefault((asset, custodian), None)
+        for (asset, custodian), network in sorted(networks.items()):
             if only in {"", asset}:
-                found.append(row := pb.Reconciliation(asset=asset, custodian=name, source=LIVE))
-                async with self._running:
-                    await self._ask(row, network, by_staff=by_staff)
-        async with self._running:
-            answered = {row.asset for row in found if row.result != UNAVAILABLE}
-            found += await self._check_unassigned(answered)
-        return [row for row in found if only in {"", row.asset}]
+                row = pb.Reconciliation(asset=asset, custodian=custodian, source=LIVE)
+                results.append(row)
+                async with self._run_lock:
+                    await self._reconcile_live(row, network, by_staff=by_staff)
+        async with self._run_lock:
+            answered_assets = {row.asset for row in results if row.result != UNAVAILABLE}
+            results += await self._check_unassigned(answered_assets)
+        return [row for row in results if only in {"", row.asset}]
 
     async def check(
         self, statement: Sequence[pb.StatedBalance], *, needs_approval: bool
     ) -> list[pb.Reconciliation]:
-        """Reconcile with a statement. No result is kept unless every row is valid."""
+        """Reconcile with a statement. No result is stored unless every row is valid."""
         if len(statement) > ASSETS_MAX:
             raise invalid(
                 "statement", f"has {len(statement)} rows; at most {ASSETS_MAX} are allowed"
             )
         if problem := size_problem(sum(len(stated.transactions) for stated in statement)):
             raise invalid("statement", problem)
-        matched: list[tuple[pb.Reconciliation, Matches]] = []
-        holdings, found = await self._holdings(), dict[str, pb.Reconciliation]()
-        async with self._running:
-            since_ns = await self._begin()
-            names = {name for _, name in (*holdings, *await self._booked())} - {UNASSIGNED}
+        compared: list[tuple[pb.Reconciliation, Matches]] = []
+        networks = await self._networks()
+        results: dict[str, pb.Reconciliation] = {}
+        async with self._run_lock:
+            since_ns = await self._post_backlog()
+            ledger_balances = await self._ledger_balances()
+            custodians = {name for _, name in [*networks, *ledger_balances]} - {UNASSIGNED}
             today = ""
             if not all(stated.date for stated in statement):
-                today = (await self._ledger(GetBalanceSheetRequest())).date
+                balance_sheet = await self._call_clearing(GetBalanceSheetRequest())
+                today = balance_sheet.date
             for number, stated in enumerate(statement, 1):
                 try:
-                    row = self._stated(stated, names)
-                    if (first := found.setdefault(_key(row), row)).date != row.date:
-                        raise invalid(
-                            "date", f"{row.asset} has two dates; import one day at a time"
-                        )
-                    if first is not row:
-                        raise invalid("asset", f"{row.asset} is listed twice; give one total")
-                    if network := holdings.get((row.asset, row.custodian)):
-                        await self._balance(row, network)  # brings network fees up to date
+                    row = self._statement_row(stated, custodians)
+                    _add_unique(results, row)
+                    if network := networks.get((row.asset, row.custodian)):
+                        await self._ask_balance(row, network)  # This posts the newest network fees.
                     is_itemized = stated.itemized or stated.transactions
-                    listed = stated.transactions if is_itemized else None
-                    matched.append((row, await self._compare(row, since_ns, listed, today)))
+                    transactions = stated.transactions if is_itemized else None
+                    matches = await self._compare(row, since_ns, transactions, today)
+                    compared.append((row, matches))
                 except (ClientFault, InvalidRequestError) as error:
-                    where = f"row {stated.row or number}"
-                    raise invalid("statement", f"{where}, {error.message}") from error
-            for row, matches in matched:
-                await self._books.exclusively(partial(self._doubt, row, matches))
-            for row in found.values():
-                await self._keep(
-                    row, _Run(by_staff=True, needs_approval=needs_approval, today=today)
-                )
-            assets = {row.asset for row in found.values()}
-            by_hand = await self._check_unassigned(assets)
-        return [*found.values(), *(row for row in by_hand if row.asset in assets)]
+                    location = f"row {stated.row or number}"
+                    raise invalid("statement", f"{location}, {error.message}") from error
+            for row, matches in compared:
+                await self._books.exclusively(partial(self._flag_paid_withdrawals, row, matches))
+            run = _RunOptions(by_staff=True, needs_approval=needs_approval, today=today)
+            for row in results.values():
+                await self._record_result(row, run)
+            assets = {row.asset for row in results.values()}
+            unassigned = await self._check_unassigned(assets)
+        return [*results.values(), *(row for row in unassigned if row.asset in assets)]
 
     async def keep_reconciling(self) -> None:
-        """Follow the schedule until cancelled."""
-        ctx, last, is_well = self._ctx, time.monotonic(), False
-        began, problem = last, ""
+        """Reconcile on the schedule, and keep the alarms up to date, until cancelled."""
+        ctx = self._ctx
+        started_at = time.monotonic()
+        last_run_at = started_at
+        was_last_run_clean = False
+        problem = ""
         while True:
             self.report()
             period_s = ctx.config.reconcile_s
-            if not is_well or "shortfall" in ctx.alarms:
+            if not was_last_run_clean or "shortfall" in ctx.alarms:
                 period_s = min(period_s, SOON_S)
-            if self._unconfirmed.former:  # soon, and then at doubling intervals
-                period_s = min(period_s, max(last - began, RETRY_S / 10))
+            if self._unconfirmed.former:
+                # Payouts wait for this run, so it comes soon, and then at doubling intervals.
+                backoff_s = max(last_run_at - started_at, RETRY_S / 10)
+                period_s = min(period_s, backoff_s)
             if not ctx.config.reconcile:
                 problem = ""
-            elif time.monotonic() >= last + period_s:
+            elif time.monotonic() >= last_run_at + period_s:
                 try:
-                    keys = map(_key, await self.ask(by_staff=False))
-                    problem = next(filter(None, map(self._problems.get, keys)), "")
+                    results = await self.ask(by_staff=False)
+                    problems = (self._problems.get(_result_key(row)) for row in results)
+                    problem = next(filter(None, problems), "")
                 except (ClientError, ClientFault) as error:
-                    is_early = self._unconfirmed.former and time.monotonic() < began + LEDGER_S
-                    problem = "" if is_early else error.message  # clearing may be starting too
-                last, is_well = time.monotonic(), not problem
+                    # Just after a start, the clearing service may still be starting too.
+                    is_early = self._unconfirmed.former and time.monotonic() < started_at + LEDGER_S
+                    problem = "" if is_early else error.message
+                last_run_at = time.monotonic()
+                was_last_run_clean = not problem
             text = f"custody is not reconciled: {problem}{self._unconfirmed.advice()}"
-            ctx.alarm("reconciliation", problem and text)
+            ctx.alarm("reconciliation", text if problem else "")
             await asyncio.sleep(min(RETRY_S, period_s))
 
     def report(self) -> None:
-        """Raise or clear the alarm."""
+        """Raise or clear the alarms for shortfalls and solvency."""
         self._solvency.report()
 
-    async def _holdings(self) -> dict[tuple[str, str], str]:
-        """The network of each asset and custodian. A former custodian may still hold money."""
-        column, records = PAYMENTS.c, self._ctx.records
-        newest = sa.select(sa.func.max(column.number)).group_by(column.asset, column.custodian)
-        used = await self._books.where(column.number.in_(newest))
-        terms = [records.decoded_or(ASSETS, key, Terms, None) for key, _ in records.items(ASSETS)]
-        current = {(x.asset, ledger_name(x.custodian)): x.network for x in terms if x}
-        return {(x.asset, ledger_name(x.custodian)): x.network for x in used} | current
+    async def _networks(self) -> dict[tuple[str, str], str]:
+        """The network of each holding, by asset and custodian.
 
-    async def _ledger(self, request: Any) -> Any:
-        """Call the clearing service. An outage is a refusal, which clients do not retry."""
+        An asset's former custodians are included, because they may still hold money.
+        """
+        column = PAYMENTS.c
+        records = self._ctx.records
+        newest = sa.select(sa.func.max(column.number)).group_by(column.asset, column.custodian)
+        networks = {}
+        for payment in await self._books.where(column.number.in_(newest)):
+            networks[payment.asset, ledger_name(payment.custodian)] = payment.network
+        for asset, _ in records.items(ASSETS):
+            if terms := records.decoded_or(ASSETS, asset, Terms, None):
+                networks[terms.asset, ledger_name(terms.custodian)] = terms.network
+        return networks
+
+    async def _call_clearing(self, request: Any) -> Any:
+        """Call the clearing service. An outage becomes a refusal, which clients do not retry."""
         try:
             async with asyncio.timeout(LEDGER_S):
                 return await self._ctx.client.call(request)
         except InvalidRequestError:
             raise
         except (ClientError, TimeoutError) as error:
-            why = (
+            cause = (
                 error.message if isinstance(error, ClientError) else f"no answer in {LEDGER_S:g} s"
             )
-            raise refused(
-                f"the clearing service gave no ledger: {why}; see `exctl status`"
-            ) from error
+            message = f"the clearing service gave no ledger: {cause}; see `exctl status`"
+            raise refused(message) from error
 
-    async def _booked(self, asset: str = "", date: str = "") -> dict[tuple[str, str], int]:
-        """What the ledger has, by asset and custodian."""
-        ledger = await self._ledger(ListHouseAccountsRequest(asset=asset, date=date))
-        return {
-            (one.asset, one.name.removeprefix(CUSTODY)): cash_amount(one.amount, "books")
-            for one in ledger.balances
-            if one.name.startswith(CUSTODY)
-        }
+    async def _ledger_balances(self, asset: str = "", date: str = "") -> dict[tuple[str, str], int]:
+        """The balances of the ledger's custody accounts, by asset and custodian."""
+        ledger = await self._call_clearing(ListHouseAccountsRequest(asset=asset, date=date))
+        balances = {}
+        for account in ledger.balances:
+            if account.name.startswith(CUSTODY):
+                custodian = account.name.removeprefix(CUSTODY)
+                balances[account.asset, custodian] = cash_amount(account.amount, "books")
+        return balances
 
     async def _check_unassigned(self, assets: set[str]) -> list[pb.Reconciliation]:
-        """Money booked by hand, beyond the venue's own, would be paid out of others' deposits."""
-        assets = assets | {x.asset for x in await self.results() if x.custodian == UNASSIGNED}
-        booked, found = await self._booked() if assets else {}, []
+        """Reconcile the money that is at no custodian: booked by hand, or left from the sandbox.
+
+        What exceeds the venue's equity is a shortfall, as it would be paid from others' deposits.
+        """
+        earlier_results = await self.results()
+        assets = assets | {row.asset for row in earlier_results if row.custodian == UNASSIGNED}
+        balances: dict[tuple[str, str], int] = {}
+        if assets:
+            balances = await self._ledger_balances()
+        unassigned = {}
         for asset in assets:
-            play = booked.get((asset, SANDBOX), 0)
-            if play and terms_of(self._ctx.records, asset).custodian != SANDBOX:
-                booked[asset, UNASSIGNED] = booked.get((asset, UNASSIGNED), 0) + play
+            unassigned[asset] = balances.get((asset, UNASSIGNED), 0)
+            play_money = balances.get((asset, SANDBOX), 0)
+            if play_money and terms_of(self._ctx.records, asset).custodian != SANDBOX:
+                unassigned[asset] += play_money
         equities: dict[str, int] = {}
-        if any(booked.get((asset, UNASSIGNED), 0) > 0 for asset in assets):
-            sheets = (await self._ledger(GetBalanceSheetRequest())).sheets
-            equities = {one.asset: cash_amount(one.equity, "equity") for one in sheets}
+        if any(amount > 0 for amount in unassigned.values()):
+            response = await self._call_clearing(GetBalanceSheetRequest())
+            equities = {
+                sheet.asset: cash_amount(sheet.equity, "equity") for sheet in response.sheets
+            }
+        results = []
         for asset in sorted(assets):
             row = pb.Reconciliation(asset=asset, custodian=UNASSIGNED, source=LIVE, result=MATCHED)
-            if (amount := booked.get((asset, UNASSIGNED), 0)) <= 0:
-                await self._decide(row, _Run())
-                await self._books.store.execute(RECONCILIATIONS.delete().filter_by(key=_key(row)))
+            amount = unassigned[asset]
+            if amount <= 0:
+                await self._update_stop(row, _RunOptions())
+                delete_result = RECONCILIATIONS.delete().filter_by(key=_result_key(row))
+                await self._books.store.execute(delete_result)
                 continue
-            row.books, row.held, row.difference = cash_text(amount), "0", cash_text(-amount)
-            row.result, row.unexplained = SHORTFALL, row.difference
+            row.books = cash_text(amount)
+            row.held = "0"
+            row.difference = cash_text(-amount)
             row.note = "booked by hand or in the sandbox, and at no custodian"
             if amount <= equities.get(asset, 0):
-                row.result, row.unexplained = EXPLAINED, "0"
+                row.result = EXPLAINED
+                row.unexplained = "0"
                 row.note += "; the venue's equity covers it"
+            else:
+                row.result = SHORTFALL
+                row.unexplained = row.difference
             row.time.CopyFrom(timestamp(time.time_ns()))
-            await self._keep(row, _Run())
-            found.append(row)
+            await self._record_result(row, _RunOptions())
+            results.append(row)
         self.report()
-        return found
+        return results
 
-    def _stated(self, stated: pb.StatedBalance, used: set[str]) -> pb.Reconciliation:
+    def _statement_row(self, stated: pb.StatedBalance, used_names: set[str]) -> pb.Reconciliation:
+        """Validate a statement's balance, and start its result. Raises ClientFault."""
         terms = terms_of(self._ctx.records, stated.asset)
-        names = sorted({MANUAL, *self._custodians, *used})
+        valid_names = sorted({MANUAL, *self._custodians, *used_names})
         name = stated.custodian or terms.custodian
+        if ledger_name(name) in valid_names:
+            name = ledger_name(name)
+        custodian = one_of(name, valid_names, "custodian")
+        date = field_date(stated.date, "date").isoformat() if stated.date else ""
+        balance = cash_amount(line(stated.balance, "balance", required=True), "balance")
         return pb.Reconciliation(
             asset=terms.asset,
-            custodian=one_of(
-                ledger_name(name) if ledger_name(name) in names else name, names, "custodian"
-            ),
+            custodian=custodian,
             source=STATEMENT,
-            date=stated.date and field_date(stated.date, "date").isoformat(),
-            held=cash_text(cash_amount(line(stated.balance, "balance", required=True), "balance")),
+            date=date,
+            held=cash_text(balance),
         )
 
-    async def _begin(self) -> int:
-        """A time before which every change of a payment is in the log."""
-        await self._books.post_all()  # a backlog must not count as time in flight
+    async def _post_backlog(self) -> int:
+        """Post all payments. Returns a time before which every change of one is in the log."""
+        # The first pass keeps a long backlog from counting as time in flight.
+        await self._books.post_all()
         since_ns = time.time_ns()
         await self._books.post_all()
         return since_ns
 
-    async def _ask(self, row: pb.Reconciliation, network: str | None, *, by_staff: bool) -> None:
-        since_ns = await self._begin()
-        self._problems.pop(key := _key(row), None)
-        place = row.asset, row.custodian
-        may_accept = by_staff and place not in self._unconfirmed.start_held
-        if network is not None and (held := await self._balance(row, network)) is not None:
-            row.held = cash_text(held)
+    async def _reconcile_live(
+        self, row: pb.Reconciliation, network: str | None, *, by_staff: bool
+    ) -> None:
+        """Ask one custodian for its balance of one asset, and fill in `row` with the result."""
+        since_ns = await self._post_backlog()
+        key = _result_key(row)
+        self._problems.pop(key, None)
+        holding = (row.asset, row.custodian)
+        may_accept_difference = by_staff and holding not in self._unconfirmed.start_held
+        balance = None
+        if network is not None:
+            balance = await self._ask_balance(row, network)
+        if balance is not None:
+            row.held = cash_text(balance)
             await self._compare(row, since_ns)
-            if not may_accept and self._unconfirmed.is_suspect(row):  # the former result must stay
-                self._unconfirmed.differences[place] = row.difference
+            if not may_accept_difference and self._unconfirmed.is_suspect(row):
+                # This result is not stored, because later runs are compared with the former one.
+                self._unconfirmed.differences[holding] = row.difference
                 row.stop = f"held until `exctl funding release {start_target(row.asset)}`"
                 if row.result == SHORTFALL:
-                    await self._decide(row, _Run())
+                    await self._update_stop(row, _RunOptions())
                 self._problems[key] = (
                     f"{row.custodian} differs by {row.difference} {row.asset} since the start, as "
                     "after going back to a disk snapshot; have it repeat its reports"
                 )
                 return
-            await self._keep(row, _Run(by_staff))
+            await self._record_result(row, _RunOptions(by_staff=by_staff))
             self._unconfirmed.confirm(row)
-            self._unclear[key] = self._unclear.get(key, 0) + 1 if row.result == UNCLEAR else 0
-            if self._unclear[key] >= UNCLEAR_RUNS:
-                self._problems[key] = (
-                    f"a difference of {row.difference} {row.asset} at {row.custodian} stays "
-                    "unclear; settle the payments in `exctl funding reconciliations`"
-                )
+            self._count_unclear(row)
             return
-        if may_accept:
+
+        # There is no balance to compare.
+        if may_accept_difference:
             self._unconfirmed.confirm(row)
         if row.custodian in self._custodians and row.custodian != SANDBOX:
-            self._problems[key] = await self._silence(row)
-        row.result, row.note = UNAVAILABLE, row.note or "it reports no balance; import a statement"
-        row.stop = self._solvency.stop_text(_key(row))
+            self._problems[key] = await self._missing_balance_alarm(row)
+        row.result = UNAVAILABLE
+        row.note = row.note or "it reports no balance; import a statement"
+        row.stop = self._solvency.stop_text(key)
 
-    async def _silence(self, row: pb.Reconciliation) -> str:
-        """The alarm for a missing balance. The custodian may be older than the instruction."""
-        place = row.asset, row.custodian
-        earlier = {x.source: x for x in await self.results() if (x.asset, x.custodian) == place}
+    def _count_unclear(self, row: pb.Reconciliation) -> None:
+        """Make it a problem for the alarm if a result is unclear `UNCLEAR_RUNS` times in a row."""
+        key = _result_key(row)
+        streak = self._unclear_streaks.get(key, 0) + 1 if row.result == UNCLEAR else 0
+        self._unclear_streaks[key] = streak
+        if streak >= UNCLEAR_RUNS:
+            self._problems[key] = (
+                f"a difference of {row.difference} {row.asset} at {row.custodian} stays "
+                "unclear; settle the payments in `exctl funding reconciliations`"
+            )
+
+    async def _missing_balance_alarm(self, row: pb.Reconciliation) -> str:
+        """The alarm for a custodian that gave no balance, or "" if that is in order.
+
+        A custodian may be older than the instruction `balance.get`, so statements can stand in.
+        """
+        holding = (row.asset, row.custodian)
+        earlier = {
+            result.source: result
+            for result in await self.results()
+            if (result.asset, result.custodian) == holding
+        }
         if LIVE in earlier:
             return row.note or f"{row.custodian} no longer reports {row.asset}"
         stated_ns = earlier[STATEMENT].time.ToNanoseconds() if STATEMENT in earlier else 0
-        is_stated = time.time_ns() < stated_ns + STATEMENT_DAYS * DAY_NS
-        if is_stated or place not in await self._booked(row.asset):
+        has_recent_statement = time.time_ns() < stated_ns + STATEMENT_DAYS * DAY_NS
+        if has_recent_statement or holding not in await self._ledger_balances(row.asset):
             return ""
         return (
             f"{row.custodian} has never reported its {row.asset}; have it answer `balance.get`, "
             f"or import a statement every {STATEMENT_DAYS} days"
         )
 
-    async def _balance(self, row: pb.Reconciliation, network: str) -> int | None:
+    async def _ask_balance(self, row: pb.Reconciliation, network: str) -> int | None:
         """Ask the custodian, and post its network fees. A failure becomes the row's note."""
-        custodian, key = self._custodians.get(row.custodian), f"{row.custodian}/{row.asset}"
-        try:
-            answer = await custodian.balance(row.asset, network) if custodian else None
-        except CustodyUnavailable as error:
-            row.note, row.failed = error.message, row.source == LIVE
+        custodian = self._custodians.get(row.custodian)
+        if custodian is None:
             return None
-        if answer and self._costs.get(key) != answer.costs:
-            self._costs.pop(key, None)
-            spent = -answer.costs
-            posting = PaymentPosting(key, COSTS, 0, row.asset, row.custodian, spent, fee=spent)
+        try:
+            answer = await custodian.balance(row.asset, network)
+        except CustodyUnavailable as error:
+            row.note = error.message
+            row.failed = row.source == LIVE
+            return None
+        if answer is None:
+            return None
+        fees_id = _fees_id(row)
+        if self._posted_costs.get(fees_id) != answer.costs:
+            # If the write fails, it is unknown what the log has, so the next run posts again.
+            self._posted_costs.pop(fees_id, None)
+            posting = PaymentPosting(
+                id=fees_id,
+                kind=COSTS,
+                account_id=0,
+                asset=row.asset,
+                custodian=row.custodian,
+                custody=-answer.costs,
+                fee=-answer.costs,
+            )
             await self._ctx.home.client.put_record(POSTINGS, COSTS, msgspec.json.encode([posting]))
-            self._costs[key] = answer.costs
-        return answer.balance if answer else None
+            self._posted_costs[fees_id] = answer.costs
+        return answer.balance
 
     async def _compare(
         self,
         row: pb.Reconciliation,
         since_ns: int,
-        listed: Sequence[pb.StatedTransaction] | None = None,
+        transactions: Sequence[pb.StatedTransaction] | None = None,
         today: str = "",
     ) -> Matches:
-        """Fill in the result. Returns what the listed transactions come to."""
-        books, name = self._books, row.custodian
-        booked = (await self._booked(row.asset, row.date)).get((row.asset, name), 0)
-        flights, held, is_live = [], cash_amount(row.held, "balance"), row.source == LIVE
-        difference, matches = held - booked, Matches()
-        if difference or listed:
+        """Compare `row.held` with the ledger, and fill in the result.
+
+        Returns how the statement's `transactions` match, which is empty if there is no list.
+        """
+        books = self._books
+        name = row.custodian
+        ledger_balances = await self._ledger_balances(row.asset, row.date)
+        ledger_balance = ledger_balances.get((row.asset, name), 0)
+        custodian_balance = cash_amount(row.held, "balance")
+        is_live = row.source == LIVE
+        difference = custodian_balance - ledger_balance
+        flights = []
+        if difference or transactions:
             custodian = self._custodians.get(name) if is_live else None
             flights = await flights_now(
                 books, configured_name(name), row.asset, since_ns, custodian
             )
             if row.date:
                 flights = await flights_on(books, name, row.asset, row.date, flights)
-        fees = -sum(one.amount for one in flights if one.id == f"{name}/{row.asset}")
-        rounding = 0 if is_live else rounding_of(held)
-        if listed is None:
+        fees_id = _fees_id(row)
+        fees = -sum(flight.amount for flight in flights if flight.id == fees_id)
+        rounding = 0 if is_live else rounding_of(custodian_balance)
+        if transactions is None:
+            matches = Matches()
             verdict = judge(difference, flights, is_live=is_live, rounding=rounding, fees=fees)
         else:
-            matches = await self._match(row, listed, flights, row.date or today)
+            matches = await self._match_statement(row, transactions, flights, row.date or today)
             verdict = matches.verdict(difference, rounding=rounding, fees=fees)
-        row.result, row.books, row.difference = (
-            verdict.result,
-            cash_text(booked),
-            cash_text(difference),
-        )
-        row.unexplained, row.in_flight_count = cash_text(verdict.unexplained), len(verdict.flights)
-        for one in verdict.flights[:SHOWN_MAX]:
-            row.in_flight.add(id=one.id, amount=cash_text(one.amount))
+        row.result = verdict.result
+        row.books = cash_text(ledger_balance)
+        row.difference = cash_text(difference)
+        row.unexplained = cash_text(verdict.unexplained)
+        row.in_flight_count = len(verdict.flights)
+        for flight in verdict.flights[:SHOWN_MAX]:
+            row.in_flight.add(id=flight.id, amount=cash_text(flight.amount))
         row.time.CopyFrom(timestamp(time.time_ns()))
         return matches
 
-    async def _match(
+    async def _match_statement(
         self,
         row: pb.Reconciliation,
-        listed: Sequence[pb.StatedTransaction],
+        stated: Sequence[pb.StatedTransaction],
         flights: list[Flight],
-        last: str,
+        last_date: str,
     ) -> Matches:
-        transactions = await identify(self._books, row, listed)
-        first = min([last, *(one.date for one in transactions if one.date)])
-        entries = await entries_between(self._books, row.custodian, row.asset, first, last)
-        matches = match(transactions, flights, entries, f"{row.custodian}/{row.asset}")
+        """Match a statement's transactions, and add the unmatched ones to `row`."""
+        transactions = await identify(self._books, row, stated)
+        dates = [transaction.date for transaction in transactions if transaction.date]
+        first_date = min([last_date, *dates])
+        entries = await entries_between(
+            self._books, row.custodian, row.asset, first_date, last_date
+        )
+        matches = match(transactions, flights, entries, _fees_id(row))
         row.unmatched_count = len(matches.unmatched)
-        for one, reason in matches.unmatched[:SHOWN_MAX]:
-            row.unmatched.add(row=one.row, amount=cash_text(one.amount), reason=reason)
+        for transaction, reason in matches.unmatched[:SHOWN_MAX]:
+            row.unmatched.add(
+                row=transaction.row, amount=cash_text(transaction.amount), reason=reason
+            )
         return matches
 
-    async def _doubt(self, row: pb.Reconciliation, matches: Matches) -> None:
+    async def _flag_paid_withdrawals(self, row: pb.Reconciliation, matches: Matches) -> None:
         """Keep the withdrawals that a statement shows as paid from being paid again or refunded."""
-        for listed in matches.unclaimed:
-            if (payment := await self._books.get(listed.id)).state in {REVIEW, APPROVED}:
-                await self._books.change(payment, state=UNKNOWN)
-        await self._lost.note(configured_name(row.custodian), matches.lost, row.asset)
-        if lost := set(matches.lost).intersection(self._lost.in_force()):
+        for unclaimed in matches.unclaimed:
+            withdrawal = await self._books.get(unclaimed.id)
+            if withdrawal.state in {REVIEW, APPROVED}:
+                await self._books.change(withdrawal, state=UNKNOWN)
+        await self._lost_payouts.record(configured_name(row.custodian), matches.lost, row.asset)
+        if lost := set(matches.lost).intersection(self._lost_payouts.stopped_ids()):
             row.stop = f"all payouts are stopped, since the venue has not booked {some_of(lost)}"
 
-    async def _keep(self, row: pb.Reconciliation, run: _Run) -> None:
-        def save(db: sa.Connection) -> None:
-            db.execute(RECONCILIATIONS.delete().filter_by(key=_key(row)))
-            db.execute(
-                RECONCILIATIONS.insert().values(key=_key(row), result=row.SerializeToString())
-            )
+    async def _record_result(self, row: pb.Reconciliation, run: _RunOptions) -> None:
+        """Apply a result to the payout stops in the log, and then store it."""
+        key = _result_key(row)
 
-        lost = row.stop
-        await self._decide(row, run)
-        row.stop = lost or self._solvency.stop_text(_key(row)) or row.stop
+        def save(db: sa.Connection) -> None:
+            db.execute(RECONCILIATIONS.delete().filter_by(key=key))
+            db.execute(RECONCILIATIONS.insert().values(key=key, result=row.SerializeToString()))
+
+        lost_payout_text = row.stop
+        await self._update_stop(row, run)
+        row.stop = lost_payout_text or self._solvency.stop_text(key) or row.stop
         self.report()
         await self._books.store.write(save)
 
-    async def _decide(self, row: pb.Reconciliation, run: _Run) -> None:
-        """Read what the stop depends on first, so that no payment waits for clearing."""
-        losses = equity = 0
+    async def _update_stop(self, row: pb.Reconciliation, run: _RunOptions) -> None:
+        """Bring the shortfall and the asset's deficit in the log up to date with a result.
+
+        Clearing's figures are read before the lock is taken, so that no payment waits for them.
+        """
+        losses = 0
+        equity = 0
         if row.result == SHORTFALL:
-            every = (await self._ledger(ListHouseAccountsRequest(asset=row.asset))).losses
-            name = CUSTODY + row.custodian
-            losses = sum(cash_amount(one.amount, "losses") for one in every if one.name == name)
-        elif self._ctx.records.version(SHORTFALLS, _key(row)) and not self._solvency.is_on:
-            sheets = (await self._ledger(GetBalanceSheetRequest(asset=row.asset))).sheets
-            equity = sum(cash_amount(one.equity, "equity") for one in sheets)
-        await self._books.exclusively(partial(self._stop_or_resume, row, run, losses, equity))
+            ledger = await self._call_clearing(ListHouseAccountsRequest(asset=row.asset))
+            account = CUSTODY + row.custodian
+            amounts = (loss.amount for loss in ledger.losses if loss.name == account)
+            losses = sum(cash_amount(amount, "losses") for amount in amounts)
+        elif self._ctx.records.version(SHORTFALLS, _result_key(row)) and not self._solvency.is_on:
+            response = await self._call_clearing(GetBalanceSheetRequest(asset=row.asset))
+            equity = sum(cash_amount(sheet.equity, "equity") for sheet in response.sheets)
+        await self._books.exclusively(partial(self._update_shortfall, row, run, losses, equity))
         if run.by_staff or row.result == SHORTFALL or self._solvency.is_stopped(row.asset):
             await self._solvency.assess(row.asset)
 
-    async def _stop_or_resume(
-        self, row: pb.Reconciliation, run: _Run, losses: int, equity: int
+    async def _update_shortfall(
+        self, row: pb.Reconciliation, run: _RunOptions, losses: int, equity: int
     ) -> None:
-        ctx, key, date = self._ctx, _key(row), row.date or run.today
+        """Write, change or delete a result's shortfall record. Runs inside `Books.exclusively`."""
+        ctx = self._ctx
+        key = _result_key(row)
+        date = row.date or run.today
         await ctx.home.sync()
-        new = old = shortfall(ctx.records, key)
+        old = shortfall(ctx.records, key)
         if old and row.date and row.date < old.date:
-            return
+            return  # A statement says nothing about a shortfall of a later day.
         # Statements have no time of day, so another balance of that day may be the earlier one.
         may_be_older = bool(old and date == old.date and old.stated not in {"", row.held})
         needs_release = run.needs_approval or (may_be_older and ctx.config.check_solvency)
@@ -479,18 +600,24 @@ class Reconciler:
         is_stopped = self._solvency.is_stopped(row.asset)
         # The solvency test counts every shortfall, even one that stops nothing now.
         is_in_force = self._solvency.is_on or (is_stopped and old and not old.is_accepted)
+
+        new = old
         if row.result == SHORTFALL:
-            amount, is_accepted = -cash_amount(row.unexplained, "unexplained"), False
-            balance = row.held if row.source == STATEMENT else ""
-            if old and amount <= (left := old.unbooked(losses)):
-                is_doubtful = row.in_flight or needs_release  # it may only look smaller
-                amount, is_accepted = left if is_doubtful else amount, old.is_accepted
-                balance = old.stated if is_doubtful and may_be_older else balance
-            new = Shortfall(amount, date, is_accepted, losses=losses, stated=balance)
+            amount = -cash_amount(row.unexplained, "unexplained")
+            is_accepted = False
+            stated_balance = row.held if row.source == STATEMENT else ""
+            if old and amount <= old.unbooked(losses):
+                is_accepted = old.is_accepted  # A release lasts while the shortfall does not grow.
+                may_only_look_smaller = row.in_flight or needs_release
+                if may_only_look_smaller:
+                    amount = old.unbooked(losses)
+                    if may_be_older:
+                        stated_balance = old.stated
+            new = Shortfall(amount, date, is_accepted, losses=losses, stated=stated_balance)
         elif old and is_covered and needs_release and is_in_force:
-            stated = f"a statement of {row.held} against books of {row.books} ({row.result})"
+            evidence = f"a statement of {row.held} against books of {row.books} ({row.result})"
             new = msgspec.structs.replace(
-                old, is_accepted=False, covered_by=stated, is_insolvent=equity < 0
+                old, is_accepted=False, covered_by=evidence, is_insolvent=equity < 0
             )
         elif old and is_covered and equity < 0 and not old.is_accepted:
             new = Shortfall(0, old.date, is_insolvent=True)
@@ -509,5 +636,35 @@ class Reconciler:
             await ctx.put_record(SHORTFALLS, key, msgspec.json.encode(new))
 
 
-def _key(row: pb.Reconciliation) -> str:
+def _result_key(row: pb.Reconciliation) -> str:
+    """The key of a result in the store, and of its shortfall in the log."""
     return f"{row.asset}/{row.custodian}/{row.source}"
+
+
+def _fees_id(row: pb.Reconciliation) -> str:
+    """The id under which a custodian's network fees in an asset are posted to the ledger."""
+    return f"{row.custodian}/{row.asset}"
+
+
+def _add_unique(results: dict[str, pb.Reconciliation], row: pb.Reconciliation) -> None:
+    """Add a statement's row. Raises ClientFault if its asset and custodian are listed already."""
+    first = results.setdefault(_result_key(row), row)
+    if first.date != row.date:
+        raise invalid("date", f"{row.asset} has two dates; import one day at a time")
+    if first is not row:
+        raise invalid("asset", f"{row.asset} is listed twice; give one total")
+
+
+def _result_of_shortfall(key: str, logged: Shortfall) -> pb.Reconciliation:
+    """The result to show for a shortfall that the log has and the store lacks."""
+    asset, _, custodian_and_source = key.partition("/")
+    custodian, _, source = custodian_and_source.partition("/")
+    lacks_only_equity = logged.is_insolvent and not logged.amount
+    return pb.Reconciliation(
+        asset=asset,
+        custodian=custodian,
+        source=source,
+        result=MATCHED if lacks_only_equity else SHORTFALL,
+        date=logged.date,
+        unexplained=cash_text(-logged.amount),
+    )

@@ -19,7 +19,10 @@ ALIASES = {
 
 
 def read_statement(path: str, date_order: str | None = None, **reading: Any) -> list[StatedBalance]:
-    """All rows, or OperatorFault with the unreadable ones. `reading` is for `read_table`."""
+    """Read a table of balances. Raises OperatorFault, which names the unreadable rows.
+
+    `reading` has the options of `read_table`.
+    """
     reading["ignored"] = (*IGNORED, *reading.get("ignored", ()))
     table = read_table(
         path,
@@ -30,15 +33,20 @@ def read_statement(path: str, date_order: str | None = None, **reading: Any) -> 
         **reading,
     )
     days = [row.cells["date"] for row in table.rows if "date" in row.cells]
-    order, stated = dates.date_order(days, date_order or ""), []
+    order = dates.date_order(days, date_order or "")
+    balances = []
     for row in table.rows:
         cells: dict[str, Any] = row.cells
-        stated.append(one := StatedBalance(row=row.number, **cells))
-        if days and not one.date:
+        balance = StatedBalance(row=row.number, **cells)
+        balances.append(balance)
+        if balance.date:
+            try:
+                balance.date = field_date(balance.date, "date", order).isoformat()
+            except ClientFault as error:
+                table.errors.append(f"row {row.number}, column {error.message}")
+        elif days:
             table.errors.append(f"row {row.number}, column date: is empty")
-        try:
-            one.date = one.date and field_date(one.date, "date", order).isoformat()
-        except ClientFault as error:
-            table.errors.append(f"row {row.number}, column {error.message}")
-    refuse(path, table.errors or ([] if stated else ["has no rows below its header"]))
-    return stated
+    if not balances and not table.errors:
+        table.errors.append("has no rows below its header")
+    refuse(path, table.errors)
+    return balances

@@ -1,4 +1,4 @@
-"""Reads a statement file in any of its formats."""
+"""Reads a custodian's statement file: camt.053, or a table of balances or of transactions."""
 
 from __future__ import annotations
 
@@ -24,25 +24,28 @@ def read_file(
     custodian: str = "",
     **reading: Any,
 ) -> list[StatedBalance]:
-    """Raises OperatorFault. The arguments are the options of `exctl funding reconcile`."""
+    """Read a statement in the format that its content and the options select.
+
+    The arguments are the options of `exctl funding reconcile`. Raises OperatorFault.
+    """
     raw = read_bytes(path)
     text = decode(raw, "cp1252")
     if _XML.match(text):
         if balance or any(reading.values()):
             raise OperatorFault(f"{path}: is XML, to which only the option --custodian applies")
         try:
-            stated = read_camt053(text)
+            balances = read_camt053(text)
         except ValueError as error:
             raise OperatorFault(f"{path}: {error}") from error
     elif transactions or balance:
-        stated = read_transactions(path, balance, raw=raw, **reading)
+        balances = read_transactions(path, balance, raw=raw, **reading)
     else:
-        stated = _read_balances(path, raw=raw, **reading)
-    if problem := size_problem(sum(len(one.transactions) for one in stated)):
+        balances = _read_balances(path, raw=raw, **reading)
+    if problem := size_problem(sum(len(stated.transactions) for stated in balances)):
         raise OperatorFault(f"{path}: {problem}")
-    for one in stated:
-        one.custodian = one.custodian or custodian
-    return stated
+    for stated in balances:
+        stated.custodian = stated.custodian or custodian
+    return balances
 
 
 def _read_balances(path: str, **reading: Any) -> list[StatedBalance]:

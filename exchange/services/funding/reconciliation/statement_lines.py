@@ -1,4 +1,8 @@
-"""What both formats of a transaction list share. Of a bank's free text, only the id is sent."""
+"""Extracts the payment id and reference of a statement's transaction, and limits their size.
+
+The camt.053 reader and the table reader share this. Of a bank's free text, only the payment id is
+sent to the venue.
+"""
 
 from __future__ import annotations
 
@@ -6,17 +10,21 @@ import re
 
 TRANSACTIONS_MAX = 5000
 REFERENCE_BYTES_MAX = 100
-"""With these two, a statement fits into a request of 1 MiB."""
+"""With these two limits, a statement fits into a request of 1 MiB."""
 
 _ID = re.compile(r"(?<![0-9a-z])[dw][0-9a-f]{24}(?![0-9a-z])")
-_WRAPPED_ID = re.compile(r"w[0-9a-f]{24}")  # not D, which is a digit of transaction hashes
+# A deposit's id is not searched for in joined text, because D is a digit of transaction hashes.
+_WRAPPED_ID = re.compile(r"w[0-9a-f]{24}")
 
 
 def quoted_id(text: str) -> str:
-    """The one payment id in a text, or "". Banks change its case, and wrap it across lines."""
+    """The only payment id in a text, or "". Banks change its case, and wrap it across lines."""
     text = text.lower()
-    found: set[str] = set(_ID.findall(text) or _WRAPPED_ID.findall("".join(text.split())))
-    return found.pop().capitalize() if len(found) == 1 else ""
+    ids: set[str] = set(_ID.findall(text))
+    if not ids:
+        without_spaces = "".join(text.split())
+        ids = set(_WRAPPED_ID.findall(without_spaces))
+    return ids.pop().capitalize() if len(ids) == 1 else ""
 
 
 def short_reference(text: str) -> str:

@@ -43,7 +43,11 @@ DIGITS = 80
 def read_transactions(
     path: str, balance: str | None = None, date_order: str | None = None, **reading: Any
 ) -> list[StatedBalance]:
-    """One balance per asset and custodian, or OperatorFault. `reading` is for `read_table`."""
+    """Read a table of transactions into one balance per asset and custodian. Raises OperatorFault.
+
+    `balance` is the closing balance, if the table has none. `reading` has the options of
+    `read_table`.
+    """
     reading["ignored"] = (*IGNORED, *reading.get("ignored", ()))
     table = read_table(
         path,
@@ -55,18 +59,22 @@ def read_transactions(
     )
     if set(AMOUNTS).isdisjoint(table.columns):
         raise OperatorFault(f"{path}: needs the column amount, or debit and credit")
-    refuse(path, table.errors or ([] if table.rows else ["has no rows below its header"]))
+    if not table.rows and not table.errors:
+        table.errors.append("has no rows below its header")
+    refuse(path, table.errors)
     order = dates.date_order([row.cells["date"] for row in table.rows], date_order or "")
     accounts = defaultdict[tuple[str, str], list[Row]](list)
     for row in table.rows:
         try:
             row.cells["date"] = field_date(row.cells["date"], "date", order).isoformat()
-            row.cells["amount"] = f"{_amount(row):f}"
+            row.cells["amount"] = f"{_signed_amount(row):f}"
         except ClientFault as error:
             table.errors.append(f"row {row.number}, column {error.message}")
-        accounts[row.cells["asset"].upper(), row.cells.get("custodian", "").lower()].append(row)
+        asset = row.cells["asset"].upper()
+        custodian = row.cells.get("custodian", "").lower()
+        accounts[asset, custodian].append(row)
     for rows in accounts.values():
-        table.errors.extend(_mixed_debits(rows))
+        table.errors.extend(_mixed_debit_errors(rows))
     if balance and len(accounts) > 1:
         table.errors.append("has several assets or custodians; use a column instead of --balance")
     refuse(path, table.errors)
@@ -74,7 +82,7 @@ def read_transactions(
         StatedBalance(
             asset=asset,
             custodian=custodian,
-            balance=balance or f"{_closing(path, rows):f}",
+            balance=balance or f"{_closing_balance(path, rows):f}",
             date=max(row.cells["date"] for row in rows),
             row=rows[0].number,
             itemized=True,
@@ -84,59 +92,83 @@ def read_transactions(
     ]
 
 
-def _amount(row: Row) -> Decimal:
-    """Banks write the column of debits with either sign. A row with only a balance has 0."""
+def _signed_amount(row: Row) -> Decimal:
+    """A row's amount, negative for a debit. A row with only a balance has 0."""
     if row.cells.keys().isdisjoint((*AMOUNTS, "balance")):
         raise invalid("amount", "is empty")
-    amount, debit, credit = (Decimal(row.cells.get(name, 0)) for name in AMOUNTS)
-    if sum(map(bool, (amount, debit, credit))) > 1:
+    amount = Decimal(row.cells.get("amount", 0))
+    debit = Decimal(row.cells.get("debit", 0))
+    credit = Decimal(row.cells.get("credit", 0))
+    filled = [value for value in (amount, debit, credit) if value]
+    if len(filled) > 1:
         raise invalid("amount", "fill only one of amount, debit and credit")
-    return debit.copy_abs().copy_negate() if debit else amount or credit
+    if debit:
+        return debit.copy_abs().copy_negate()  # Banks write the column of debits with either sign.
+    return amount or credit
 
 
-def _mixed_debits(rows: list[Row]) -> list[str]:
-    """With both signs, some debits are reversals, and nothing says which."""
-    signs = [(row.number, x < 0) for row in rows if (x := Decimal(row.cells.get("debit", 0)))]
-    return [
-        f"row {number}, column debit: its sign differs from that in row {signs[0][0]}; "
-        "enter a reversal as a credit"
-        for number, sign in signs
-        if sign != signs[0][1]
-    ][:1]
+def _mixed_debit_errors(rows: list[Row]) -> list[str]:
+    """An error for the first debit whose sign differs from the earlier ones, if there is any.
+
+    With both signs, some debits are reversals, and nothing says which.
+    """
+    debits = [row for row in rows if Decimal(row.cells.get("debit", 0))]
+    if not debits:
+        return []
+    first = debits[0]
+    is_first_negative = Decimal(first.cells["debit"]) < 0
+    for row in debits:
+        is_negative = Decimal(row.cells["debit"]) < 0
+        if is_negative != is_first_negative:
+            error = (
+                f"row {row.number}, column debit: its sign differs from that in row "
+                f"{first.number}; enter a reversal as a credit"
+            )
+            return [error]
+    return []
 
 
 def _transaction(row: Row) -> StatedTransaction:
-    quoted = (quoted_id(row.cells.get(name, "")) for name in TEXTS)
+    quoted_ids = (quoted_id(row.cells.get(name, "")) for name in TEXTS)
     return StatedTransaction(
         row=row.number,
         amount=row.cells["amount"],
         date=row.cells["date"],
-        payment_id=next(filter(None, quoted), ""),
+        payment_id=next(filter(None, quoted_ids), ""),
         reference=short_reference(row.cells.get("reference", "")),
     )
 
 
-def _closing(path: str, rows: list[Row]) -> Decimal:
-    """The list may start with its newest row. Dates and running balances show which it does."""
+def _closing_balance(path: str, rows: list[Row]) -> Decimal:
+    """The balance after the newest transaction. Raises OperatorFault.
+
+    The list may start with its oldest or its newest row. Both orders are tried, and the dates and
+    running balances show which is right.
+    """
     advice = "give the closing balance with --balance"
     if not any("balance" in row.cells for row in rows):
         raise OperatorFault(f"{path}: has no balance of {rows[0].cells['asset']}; {advice}")
-    found, problems = set(), []
+    candidates = set()
+    problems = []
     for ordered in (rows, rows[::-1]):
         if ordered[0].cells["date"] <= ordered[-1].cells["date"]:
             try:
-                found.add(_last_balance(ordered))
+                candidates.add(_last_balance(ordered))
             except ValueError as error:
                 problems.append(str(error))
-    if not found:
+    if not candidates:
         raise OperatorFault(f"{path}: {problems[0]}")
-    if len(found) > 1:
-        raise OperatorFault(f"{path}: could close at {min(found)} or {max(found)}; {advice}")
-    return found.pop()
+    if len(candidates) > 1:
+        raise OperatorFault(
+            f"{path}: could close at {min(candidates)} or {max(candidates)}; {advice}"
+        )
+    return candidates.pop()
 
 
 def _last_balance(rows: list[Row]) -> Decimal:
-    running, is_known = Decimal(0), False
+    """The balance after the last row. Raises ValueError if a running balance does not add up."""
+    running = Decimal(0)
+    is_known = False
     for row in rows:
         with localcontext(prec=DIGITS):
             running += Decimal(row.cells["amount"])
@@ -147,5 +179,6 @@ def _last_balance(rows: list[Row]) -> Decimal:
                     f"row {row.number}, column balance: is {stated}, but the amounts give "
                     f"{running}; look for a missing row or sign, or use --balance"
                 )
-            running, is_known = stated, True
+            running = stated
+            is_known = True
     return running

@@ -1,4 +1,4 @@
-"""Checks the transactions of a statement, and finds the payment that each one names."""
+"""Validates the transactions of a statement, and looks up the payment that each one names."""
 
 from __future__ import annotations
 
@@ -18,7 +18,12 @@ from exchange.services.funding.terms import line
 
 
 class Transaction(NamedTuple):
-    """A debit is negative. `payment` is None unless the venue has the one that it names."""
+    """A validated line of a custodian's statement, with the venue's payment that it names.
+
+    Attributes:
+        amount: in cash units. A debit is negative.
+        payment: None unless the venue has the payment that the line names.
+    """
 
     row: int
     amount: int
@@ -29,36 +34,47 @@ class Transaction(NamedTuple):
 
 
 async def identify(
-    books: Books, place: pb.Reconciliation, stated: Sequence[pb.StatedTransaction]
+    books: Books, result: pb.Reconciliation, stated: Sequence[pb.StatedTransaction]
 ) -> list[Transaction]:
-    """By payment id, or else by a reference that only one payment has. Raises ClientFault."""
-    listed = [_checked(one, one.row or n, place.date) for n, one in enumerate(stated, 1)]
-    has_id = PAYMENTS.c.id.in_({one.payment_id for one in listed})
-    has_reference = PAYMENTS.c.reference.in_({one.reference for one in listed} - {""})
-    custodian = configured_name(place.custodian)
-    payments = await books.where(has_id | has_reference, asset=place.asset, custodian=custodian)
-    by_id = {one.id: one for one in payments}
-    by_reference: dict[str, Payment | None] = {"": None}
-    for one in payments:
-        by_reference[one.reference] = None if one.reference in by_reference else one
-    return [
-        x._replace(
-            payment=by_id.get(x.payment_id) if x.payment_id else by_reference.get(x.reference)
-        )
-        for x in listed
+    """Find each transaction's payment by its id, or else by a reference that only one payment has.
+
+    `result` gives the asset, the custodian and the statement's date. Raises ClientFault.
+    """
+    transactions = [
+        _checked_transaction(transaction, transaction.row or number, result.date)
+        for number, transaction in enumerate(stated, 1)
     ]
+    ids = {transaction.payment_id for transaction in transactions}
+    references = {transaction.reference for transaction in transactions} - {""}
+    is_named = PAYMENTS.c.id.in_(ids) | PAYMENTS.c.reference.in_(references)
+    custodian = configured_name(result.custodian)
+    payments = await books.where(is_named, asset=result.asset, custodian=custodian)
+    by_id = {payment.id: payment for payment in payments}
+    by_reference: dict[str, Payment | None] = {"": None}
+    for payment in payments:
+        is_ambiguous = payment.reference in by_reference
+        by_reference[payment.reference] = None if is_ambiguous else payment
+    identified = []
+    for transaction in transactions:
+        if transaction.payment_id:
+            named_payment = by_id.get(transaction.payment_id)
+        else:
+            named_payment = by_reference.get(transaction.reference)
+        identified.append(transaction._replace(payment=named_payment))
+    return identified
 
 
-def _checked(stated: pb.StatedTransaction, row: int, last_date: str) -> Transaction:
+def _checked_transaction(stated: pb.StatedTransaction, row: int, last_date: str) -> Transaction:
+    field = f"transaction {row}"
     try:
         amount = cash_amount(line(stated.amount, "amount", required=True), "amount")
-        date = stated.date and field_date(stated.date, "date").isoformat()
-        key = line(stated.payment_id, "payment_id").capitalize()
+        date = field_date(stated.date, "date").isoformat() if stated.date else ""
+        payment_id = line(stated.payment_id, "payment_id").capitalize()
         reference = line(stated.reference, "reference")
     except ClientFault as error:
-        raise invalid(f"transaction {row}", error.message) from error
-    if key and not re.fullmatch(r"[DW][0-9a-f]{24}", key):
-        raise invalid(f"transaction {row}", f"payment_id {key!r} is not D or W and 24 hex digits")
+        raise invalid(field, error.message) from error
+    if payment_id and not re.fullmatch(r"[DW][0-9a-f]{24}", payment_id):
+        raise invalid(field, f"payment_id {payment_id!r} is not D or W and 24 hex digits")
     if last_date and date > last_date:
-        raise invalid(f"transaction {row}", f"{date} is after its balance's date, {last_date}")
-    return Transaction(row, amount, date, key, reference)
+        raise invalid(field, f"{date} is after its balance's date, {last_date}")
+    return Transaction(row, amount, date, payment_id, reference)

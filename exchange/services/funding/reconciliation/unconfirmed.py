@@ -1,7 +1,7 @@
-"""Holds automatic payouts at each start, until their custodian's balance has been compared.
+"""Holds automatic payouts at each start of the service, until their custodian is reconciled.
 
-If log and stores all come from disk snapshots, only the custodians know of later payouts. Later
-deposits can outweigh those, so a surplus that has changed is as suspect as a shortfall.
+If the log and the stores all come from disk snapshots, only the custodians know of later payouts.
+Later deposits can outweigh those, so a surplus that has changed is as suspect as a shortfall.
 """
 
 from __future__ import annotations
@@ -16,12 +16,14 @@ from exchange.services.runtime import Context
 
 
 class Unconfirmed:
-    """Everything is by asset and custodian.
+    """The custodian balances not yet reconciled since the service started, whose payouts wait.
+
+    Each attribute is keyed by a holding: an asset and a custodian.
 
     Attributes:
-        former: the last result before this start, until confirmed.
-        start_held: where a start hold is in force, so that only its release accepts a difference.
-        differences: that of the newest suspect result.
+        former: the last result before this start, until a new result confirms it.
+        start_held: the holdings under a start hold. Only its release accepts a difference.
+        differences: the difference of the newest suspect result.
     """
 
     def __init__(self, ctx: Context[Config]) -> None:
@@ -31,9 +33,9 @@ class Unconfirmed:
         self.differences: dict[tuple[str, str], str] = {}
 
     def holds(self, payment: Payment) -> bool:
-        """Whether a withdrawal must wait."""
-        place = payment.asset, ledger_name(payment.custodian)
-        return self._ctx.config.reconcile and place in self.former
+        """Whether a withdrawal must wait for its custodian's reconciliation."""
+        holding = (payment.asset, ledger_name(payment.custodian))
+        return self._ctx.config.reconcile and holding in self.former
 
     def is_suspect(self, row: pb.Reconciliation) -> bool:
         """Whether a result leaves the hold in place, as even a shortfall within equity does."""
@@ -41,26 +43,28 @@ class Unconfirmed:
         if not former or row.result in {MATCHED, EXPLAINED}:
             return False
         if row.result == SHORTFALL and not self._ctx.config.check_solvency:
-            return False  # it has a stop of its own
+            return False  # Without the solvency test, a shortfall stops payouts by itself.
         return row.result not in {SHORTFALL, SURPLUS} or row.unexplained != former.unexplained
 
     def confirm(self, row: pb.Reconciliation) -> None:
-        """End a hold."""
+        """End the hold on a result's asset and custodian."""
         self.former.pop((row.asset, row.custodian), None)
         self.differences.pop((row.asset, row.custodian), None)
 
-    def release(self, place: tuple[str, str]) -> None:
+    def release(self, holding: tuple[str, str]) -> None:
         """Note that a start hold has ended. A balance that was never compared is still due."""
-        self.start_held.discard(place)
-        if self.differences.pop(place, None):
-            self.former.pop(place, None)
+        self.start_held.discard(holding)
+        accepted_difference = self.differences.pop(holding, None)
+        if accepted_difference:
+            self.former.pop(holding, None)
 
     def advice(self) -> str:
-        """What the alarm adds about the holds."""
-        if not (held := {asset for asset, _ in self.former}):
+        """The sentence about held payouts that the reconciliation alarm ends with, or ""."""
+        assets = {asset for asset, _ in self.former}
+        if not assets:
             return ""
         command = "release ASSET:start" if self.former.keys() & self.start_held else "reconcile"
         return (
-            f". Automatic payouts of {some_of(held)} wait until it is, or until "
+            f". Automatic payouts of {some_of(assets)} wait until it is, or until "
             f"staff accept that with `exctl funding {command}`"
         )

@@ -5,22 +5,38 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-MATCHED, EXPLAINED, UNCLEAR = "matched", "explained", "unclear"
-SURPLUS, SHORTFALL, UNAVAILABLE = "surplus", "shortfall", "unavailable"
-FLIGHTS_MAX, SUMS_MAX = 100, 8192
-"""The search for a combination ends at this many flights or sums."""
+MATCHED = "matched"
+EXPLAINED = "explained"
+UNCLEAR = "unclear"
+SURPLUS = "surplus"
+SHORTFALL = "shortfall"
+UNAVAILABLE = "unavailable"
+
+# The search for a combination of payments ends at this many payments or sums.
+FLIGHTS_MAX = 100
+SUMS_MAX = 8192
+
 SPREADSHEET_DIGITS = 15
 
 
 class Flight(NamedTuple):
-    """An amount that may or may not be part of the custodian's balance less the books'."""
+    """A payment in flight during reconciliation, which the custodian or the ledger may still lack.
+
+    Attributes:
+        amount: what it may add to the custodian's balance less the ledger's.
+    """
 
     id: str
     amount: int
 
 
 class Verdict(NamedTuple):
-    """`flights` are those that were counted, and `unexplained` is what they leave."""
+    """The result of comparing a custodian's balance with the ledger, such as matched or shortfall.
+
+    Attributes:
+        flights: the payments in flight that were counted.
+        unexplained: the part of the difference that they leave.
+    """
 
     result: str
     flights: Sequence[Flight] = ()
@@ -30,8 +46,10 @@ class Verdict(NamedTuple):
 def rounding_of(stated: int) -> int:
     """The most that a spreadsheet can have rounded or cut off a balance."""
     digits = str(abs(stated))
-    lost = digits[SPREADSHEET_DIGITS:]
-    return 0 if lost.strip("0") else int(10 ** len(lost)) - 1
+    excess_digits = digits[SPREADSHEET_DIGITS:]
+    if excess_digits.strip("0"):
+        return 0  # A spreadsheet would have left only zeros there.
+    return int(10 ** len(excess_digits)) - 1
 
 
 def judge(
@@ -42,33 +60,39 @@ def judge(
     rounding: int = 0,
     fees: int = 0,
 ) -> Verdict:
-    """A shortfall or surplus is a difference that no outcome of the flights explains.
+    """Classify a difference. It is a shortfall or surplus if no outcome of the flights explains it.
 
     Args:
         difference: the custodian's balance less the books'.
-        flights: each counts in full or not at all.
+        flights: the payments in flight. Each counts in full or not at all.
         is_live: deposits may still be unreported, so the flights need not add up.
-        rounding: a difference up to this is none.
+        rounding: a difference up to this counts as none.
         fees: network fees that were booked later, of which any part may count.
     """
     if abs(difference) <= rounding:
         return Verdict(MATCHED)
-    helping = [one for one in flights if one.amount * difference > 0]
-    rest = difference - sum(one.amount for one in helping)
-    if abs(rest) <= rounding:
-        return Verdict(EXPLAINED, helping)
+    same_sign = [flight for flight in flights if flight.amount * difference > 0]
+    remainder = difference - sum(flight.amount for flight in same_sign)
+    if abs(remainder) <= rounding:
+        return Verdict(EXPLAINED, same_sign)
     result = SURPLUS if difference > 0 else SHORTFALL
-    if rest * difference > 0:
-        return Verdict(result, helping, rest)
+    if remainder * difference > 0:  # Even all of them together are too small.
+        return Verdict(result, same_sign, remainder)
+
+    # Search for a subset that adds up to the difference, starting with the flights of its sign.
     unclear = Verdict(UNCLEAR, flights, difference)
-    sums: dict[int, tuple[Flight, ...]] = {0: ()}
-    for count, one in enumerate(sorted(flights, key=lambda x: x.amount * difference < 0)):
-        if count >= FLIGHTS_MAX or len(sums) >= SUMS_MAX:
+    subsets_by_sum: dict[int, tuple[Flight, ...]] = {0: ()}
+    search_order = sorted(flights, key=lambda flight: flight.amount * difference < 0)
+    for count, flight in enumerate(search_order):
+        if count >= FLIGHTS_MAX or len(subsets_by_sum) >= SUMS_MAX:
             return unclear
-        sums = {total + one.amount: (*used, one) for total, used in sums.items()} | sums
-        for total, used in sums.items():
+        extended = {
+            total + flight.amount: (*subset, flight) for total, subset in subsets_by_sum.items()
+        }
+        subsets_by_sum = extended | subsets_by_sum
+        for total, subset in subsets_by_sum.items():
             if abs(difference - total) <= rounding:
-                return Verdict(EXPLAINED, used)
-    if is_live or any(0 < total - difference < fees for total in sums):
+                return Verdict(EXPLAINED, subset)
+    if is_live or any(0 < total - difference < fees for total in subsets_by_sum):
         return unclear
     return Verdict(result, (), difference)
