@@ -289,7 +289,7 @@ class Payouts:
             await asyncio.sleep(min(SCAN_S, poll_s))
 
     async def prepare_refund(self, payment: Payment) -> None:
-        """Ask whether a withdrawal was paid after all. Call it before `Books.exclusively`."""
+        """Ask whether a withdrawal is already paid. Call it before `Books.exclusively`."""
         try:
             if self._needs_look_up(payment):
                 await self._look_up(payment, REFUND_WAIT_S)

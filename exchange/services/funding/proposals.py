@@ -33,7 +33,10 @@ def tag_of(request: pb.SettlePaymentRequest) -> str:
 
 
 async def conceal(books: Books, request: pb.SettlePaymentRequest) -> pb.SettlePaymentRequest:
-    """Store the texts, and return the request without them. Runs inside `Books.exclusively`."""
+    """Store the reference and note, and return the request without them.
+
+    Runs inside `Books.exclusively`.
+    """
     _, reference, note = checked_outcome(request)
     payment = await books.get(request.id)
     concealed = copy.deepcopy(request)

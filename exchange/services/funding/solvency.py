@@ -91,7 +91,8 @@ class Solvency:
     async def assess(self, asset: str) -> None:
         """Bring an asset's deficit up to date. A failure holds its payouts, with an alarm.
 
-        Call it outside `Books.exclusively`, which it takes so as not to write during a release.
+        Call it outside `Books.exclusively`. It takes that lock itself, so that it does not
+        write during a release.
         """
         if not self.is_on:
             return

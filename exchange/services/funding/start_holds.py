@@ -1,8 +1,9 @@
 """Holds payouts after a start of the whole venue, which may have been from snapshots.
 
 Only custodians know what was paid after a snapshot, so each is asked about its open withdrawals. A
-withdrawal that the venue has lost altogether shows only in a balance, which `Unconfirmed` checks.
-If a custodian reports no balance, or a suspect one, the hold lasts until staff release it.
+withdrawal that the venue has lost altogether shows only in a balance, which
+`Unconfirmed` checks. If a custodian reports no balance, or a suspect one, the hold lasts
+until staff release it.
 """
 
 from __future__ import annotations
@@ -145,7 +146,10 @@ class StartHolds:
         return payout_stops
 
     async def update(self) -> None:
-        """Log new holds, and end those that need no staff. Runs inside `Books.exclusively`."""
+        """Log new holds, and end those that need no staff.
+
+        Runs inside `Books.exclusively`.
+        """
         ctx = self._ctx
         for key in sorted(self._unlogged_holds):
             await ctx.put_record(START_HOLDS, key, b"")

@@ -584,7 +584,7 @@ class Reconciler:
     async def _update_shortfall(
         self, row: pb.Reconciliation, run: _RunOptions, losses: int, equity: int
     ) -> None:
-        """Write, change or delete a result's shortfall record. Runs inside `Books.exclusively`."""
+        """Write or delete a result's shortfall record. Runs inside `Books.exclusively`."""
         ctx = self._ctx
         key = _result_key(row)
         date = row.date or run.today
