@@ -48,7 +48,7 @@ from chaos.runs.scenarios import SCENARIOS
 S = TypeVar(
     "S",
     cluster_run.ClusterSummary,
-    kill9.Summary,
+    kill9.Kill9Summary,
     dr_move.DrSummary,
     behind.BehindSummary,
     report.DaySummary,
@@ -202,7 +202,7 @@ def _cluster(
 
 
 def _single(kills: int, seed: int, output: Path) -> int:
-    def work(directory: Path) -> kill9.Summary:
+    def work(directory: Path) -> kill9.Kill9Summary:
         return kill9.run(directory, seed=seed, kills=kills, tell=_tell)
 
     return _run(

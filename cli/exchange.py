@@ -4,22 +4,34 @@ from __future__ import annotations
 
 import click
 
-from cli.framework.lazy_group import Lazy, LazyGroup
+from cli.framework.lazy_group import LazyCommand, LazyGroup
 
 TABLE = {
-    "up": Lazy("cli.commands.local.up", "up_command", "Start the exchange on this machine."),
-    "down": Lazy("cli.commands.local.down", "down_command", "Stop it; the data stays."),
-    "init": Lazy("cli.commands.local.init", "init_command", "Write configs for a TLS cluster."),
-    "config": Lazy("cli.commands.local.init", "config", "Check node configs."),
-    "serve": Lazy("cli.commands.local.serve", "serve_command", "Run one node as configured."),
-    "service": Lazy("cli.commands.local.service", "service", "Run services: web, FIX and more."),
-    "bench": Lazy("cli.commands.local.bench", "bench_command", "Plot latency against load."),
-    "certify": Lazy("cli.commands.local.certify", "certify_command", "Test a FIX or OUCH client."),
-    "backtest": Lazy("cli.commands.local.backtest", "backtest_command", "Test a strategy on data."),
-    "test-venue": Lazy(
+    "up": LazyCommand("cli.commands.local.up", "up_command", "Start the exchange on this machine."),
+    "down": LazyCommand("cli.commands.local.down", "down_command", "Stop it; the data stays."),
+    "init": LazyCommand(
+        "cli.commands.local.init", "init_command", "Write configs for a TLS cluster."
+    ),
+    "config": LazyCommand("cli.commands.local.init", "config", "Check node configs."),
+    "serve": LazyCommand(
+        "cli.commands.local.serve", "serve_command", "Run one node as configured."
+    ),
+    "service": LazyCommand(
+        "cli.commands.local.service", "service", "Run services: web, FIX and more."
+    ),
+    "bench": LazyCommand("cli.commands.local.bench", "bench_command", "Plot latency against load."),
+    "certify": LazyCommand(
+        "cli.commands.local.certify", "certify_command", "Test a FIX or OUCH client."
+    ),
+    "backtest": LazyCommand(
+        "cli.commands.local.backtest", "backtest_command", "Test a strategy on data."
+    ),
+    "test-venue": LazyCommand(
         "cli.commands.local.venue_for_tests", "venue_command", "Run a venue for a bot's tests."
     ),
-    "scenario": Lazy("cli.commands.local.scenario", "scenario", "Run market scenarios offline."),
+    "scenario": LazyCommand(
+        "cli.commands.local.scenario", "scenario", "Run market scenarios offline."
+    ),
 }
 
 

@@ -6,7 +6,7 @@ import os
 
 import click
 
-from cli.framework.lazy_group import Lazy, LazyGroup
+from cli.framework.lazy_group import LazyCommand, LazyGroup
 from cli.framework.verb import global_options
 
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # read at its import; errors are told by us
@@ -14,197 +14,249 @@ os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # read at its import; errors ar
 HERE = "cli.commands."
 SECTIONS = {
     "Check health": {
-        "status": Lazy(HERE + "operations.status", "status", "Nodes: role, health, progress."),
-        "doctor": Lazy(HERE + "operations.doctor", "doctor", "What to fix before production."),
-        "capacity": Lazy(
+        "status": LazyCommand(
+            HERE + "operations.status", "status", "Nodes: role, health, progress."
+        ),
+        "doctor": LazyCommand(
+            HERE + "operations.doctor", "doctor", "What to fix before production."
+        ),
+        "capacity": LazyCommand(
             HERE + "operations.capacity", "capacity", "Memory, tables and the id window."
         ),
-        "latency": Lazy(HERE + "operations.latency", "latency", "Order latency by stage."),
-        "fairness": Lazy(
+        "latency": LazyCommand(HERE + "operations.latency", "latency", "Order latency by stage."),
+        "fairness": LazyCommand(
             HERE + "operations.latency", "fairness", "Speed bump and delay per member."
         ),
     },
     "Trade": {
-        "order": Lazy(HERE + "trading.order", "order", "Orders: submit, cancel, replace, show ..."),
-        "positions": Lazy(HERE + "trading.positions", "positions", "Open positions."),
-        "algo": Lazy(
+        "order": LazyCommand(
+            HERE + "trading.order", "order", "Orders: submit, cancel, replace, show ..."
+        ),
+        "positions": LazyCommand(HERE + "trading.positions", "positions", "Open positions."),
+        "algo": LazyCommand(
             HERE + "trading.algo",
             "algo",
             "Parent orders, routing, execution costs and designated makers.",
         ),
-        "strategy": Lazy(
+        "strategy": LazyCommand(
             HERE + "trading.strategy", "strategy", "Run a backtested strategy on this venue."
         ),
     },
     "Read market data": {
-        "book": Lazy(HERE + "trading.book", "book", "The displayed book of an instrument."),
-        "trades": Lazy(HERE + "trading.trades", "trades", "Trades of an instrument, newest first."),
-        "quote": Lazy(HERE + "data.products", "quote", "Best bid, best offer and last trade."),
-        "watch": Lazy(
+        "book": LazyCommand(HERE + "trading.book", "book", "The displayed book of an instrument."),
+        "trades": LazyCommand(
+            HERE + "trading.trades", "trades", "Trades of an instrument, newest first."
+        ),
+        "quote": LazyCommand(
+            HERE + "data.products", "quote", "Best bid, best offer and last trade."
+        ),
+        "watch": LazyCommand(
             HERE + "trading.watch", "watch", "Follow a book, trades, status, executions."
         ),
-        "stats": Lazy(HERE + "data.products", "stats", "Daily and rolling statistics."),
-        "candles": Lazy(HERE + "data.products", "candles", "Candles from 1 second to 1 day."),
-        "queue": Lazy(HERE + "data.products", "queue", "The queue position of an order."),
-        "quality": Lazy(
+        "stats": LazyCommand(HERE + "data.products", "stats", "Daily and rolling statistics."),
+        "candles": LazyCommand(
+            HERE + "data.products", "candles", "Candles from 1 second to 1 day."
+        ),
+        "queue": LazyCommand(HERE + "data.products", "queue", "The queue position of an order."),
+        "quality": LazyCommand(
             HERE + "data.products", "quality", "Spreads, depth, impact and volatility."
         ),
-        "history": Lazy(HERE + "data.history", "history", "Past data: export, query, replay."),
-        "itch": Lazy(HERE + "data.itch", "itch", "The multicast feed: instruments, listen."),
-        "consolidated": Lazy(
+        "history": LazyCommand(
+            HERE + "data.history", "history", "Past data: export, query, replay."
+        ),
+        "itch": LazyCommand(HERE + "data.itch", "itch", "The multicast feed: instruments, listen."),
+        "consolidated": LazyCommand(
             HERE + "data.consolidated",
             "consolidated",
             "Outside feeds, and the book and tape of all venues.",
         ),
     },
     "Set up the venue": {
-        "apply": Lazy(HERE + "market.venue", "apply", "Make the exchange match a venue file."),
-        "export": Lazy(HERE + "market.venue", "export", "Write a venue file or a template."),
-        "edition": Lazy(HERE + "operations.edition", "edition", "The venue's defaults: show, set."),
-        "instrument": Lazy(
+        "apply": LazyCommand(
+            HERE + "market.venue", "apply", "Make the exchange match a venue file."
+        ),
+        "export": LazyCommand(HERE + "market.venue", "export", "Write a venue file or a template."),
+        "edition": LazyCommand(
+            HERE + "operations.edition", "edition", "The venue's defaults: show, set."
+        ),
+        "instrument": LazyCommand(
             HERE + "market.instrument", "instrument", "Instruments: add, import, list ..."
         ),
-        "perpetual": Lazy(
+        "perpetual": LazyCommand(
             HERE + "market.perpetual", "perpetual", "Perpetual futures: terms, leverage, funding."
         ),
-        "index": Lazy(HERE + "data.index", "index", "Indices: define, list, delete."),
-        "matching": Lazy(
+        "index": LazyCommand(HERE + "data.index", "index", "Indices: define, list, delete."),
+        "matching": LazyCommand(
             HERE + "market.matching", "matching", "Limit up-limit down and allocation."
         ),
-        "dark": Lazy(HERE + "market.dark", "dark", "Dark midpoint books: rules, indications."),
-        "fees": Lazy(HERE + "accounts.fees", "fees", "Maker and taker fees: set, show."),
+        "dark": LazyCommand(
+            HERE + "market.dark", "dark", "Dark midpoint books: rules, indications."
+        ),
+        "fees": LazyCommand(HERE + "accounts.fees", "fees", "Maker and taker fees: set, show."),
     },
     "Run the trading day": {
-        "session": Lazy(HERE + "market.session", "session", "The trading session: open, close."),
-        "schedule": Lazy(
+        "session": LazyCommand(
+            HERE + "market.session", "session", "The trading session: open, close."
+        ),
+        "schedule": LazyCommand(
             HERE + "market.schedule", "schedule", "Schedules: generate, set, show, clear."
         ),
-        "phase": Lazy(HERE + "market.phase", "phase", "Trading phases: set, show, wait; end-day."),
-        "auction": Lazy(
+        "phase": LazyCommand(
+            HERE + "market.phase", "phase", "Trading phases: set, show, wait; end-day."
+        ),
+        "auction": LazyCommand(
             HERE + "market.auction", "auction", "Auction calls: start, show, watch ..."
         ),
-        "ipo": Lazy(HERE + "market.ipo", "ipo", "Open a new listing: start, show, release."),
-        "marks": Lazy(HERE + "market.marks", "marks", "Mark and index prices: set, show."),
+        "ipo": LazyCommand(HERE + "market.ipo", "ipo", "Open a new listing: start, show, release."),
+        "marks": LazyCommand(HERE + "market.marks", "marks", "Mark and index prices: set, show."),
     },
     "Intervene in the market": {
-        "halt": Lazy(HERE + "market.halt", "halt", "Halt trading."),
-        "resume": Lazy(HERE + "market.halt", "resume", "Resume trading."),
-        "kill": Lazy(HERE + "accounts.kill", "kill", "Kill switches: engage, release, status."),
-        "cancel-all": Lazy(
+        "halt": LazyCommand(HERE + "market.halt", "halt", "Halt trading."),
+        "resume": LazyCommand(HERE + "market.halt", "resume", "Resume trading."),
+        "kill": LazyCommand(
+            HERE + "accounts.kill", "kill", "Kill switches: engage, release, status."
+        ),
+        "cancel-all": LazyCommand(
             HERE + "trading.cancel_all", "cancel_all", "Cancel any member's orders."
         ),
-        "bust": Lazy(HERE + "trading.bust", "bust", "Undo a trade."),
-        "correct": Lazy(HERE + "trading.bust", "correct", "Correct a trade."),
-        "incident": Lazy(HERE + "trading.incident", "incident", "Undo the trades of a period."),
-        "emergency": Lazy(HERE + "market.emergency", "emergency", "The emergency market close."),
+        "bust": LazyCommand(HERE + "trading.bust", "bust", "Undo a trade."),
+        "correct": LazyCommand(HERE + "trading.bust", "correct", "Correct a trade."),
+        "incident": LazyCommand(
+            HERE + "trading.incident", "incident", "Undo the trades of a period."
+        ),
+        "emergency": LazyCommand(
+            HERE + "market.emergency", "emergency", "The emergency market close."
+        ),
     },
     "Control risk": {
-        "limits": Lazy(
+        "limits": LazyCommand(
             HERE + "accounts.limits", "limits", "Limits of accounts, members, instruments."
         ),
-        "margin": Lazy(HERE + "accounts.margin", "margin", "Margin of accounts and instruments."),
-        "band": Lazy(HERE + "market.band", "band", "Price bands: set, show."),
-        "breaker": Lazy(
+        "margin": LazyCommand(
+            HERE + "accounts.margin", "margin", "Margin of accounts and instruments."
+        ),
+        "band": LazyCommand(HERE + "market.band", "band", "Price bands: set, show."),
+        "breaker": LazyCommand(
             HERE + "market.breaker", "breaker", "Circuit breakers: set, index, status."
         ),
-        "runaway": Lazy(
+        "runaway": LazyCommand(
             HERE + "accounts.runaway", "runaway", "Automatic kill switches and notices."
         ),
-        "restrict": Lazy(HERE + "accounts.restrict", "restrict", "The restricted list."),
+        "restrict": LazyCommand(HERE + "accounts.restrict", "restrict", "The restricted list."),
     },
     "Manage members and access": {
-        "member": Lazy(HERE + "accounts.member", "member", "Trading firms: add, import, list ..."),
-        "account": Lazy(
+        "member": LazyCommand(
+            HERE + "accounts.member", "member", "Trading firms: add, import, list ..."
+        ),
+        "account": LazyCommand(
             HERE + "accounts.account", "account", "Accounts of a member: add, list, show ..."
         ),
-        "party": Lazy(HERE + "accounts.party", "party", "Names, addresses and identifiers."),
-        "customer": Lazy(HERE + "access.customer", "customer", "Customers: search, show, close."),
-        "user": Lazy(HERE + "access.user", "user", "Users and their roles."),
-        "apikey": Lazy(HERE + "access.apikey", "apikey", "API keys: create, list, rotate, revoke."),
-        "approval": Lazy(
+        "party": LazyCommand(HERE + "accounts.party", "party", "Names, addresses and identifiers."),
+        "customer": LazyCommand(
+            HERE + "access.customer", "customer", "Customers: search, show, close."
+        ),
+        "user": LazyCommand(HERE + "access.user", "user", "Users and their roles."),
+        "apikey": LazyCommand(
+            HERE + "access.apikey", "apikey", "API keys: create, list, rotate, revoke."
+        ),
+        "approval": LazyCommand(
             HERE + "access.approval", "approval", "Requests that need a second person."
         ),
     },
     "Move money and settle": {
-        "cash": Lazy(HERE + "accounts.cash", "cash", "Deposits and withdrawals."),
-        "deposit": Lazy(HERE + "accounts.payments", "deposit", "Deposit requests and addresses."),
-        "withdrawal": Lazy(
+        "cash": LazyCommand(HERE + "accounts.cash", "cash", "Deposits and withdrawals."),
+        "deposit": LazyCommand(
+            HERE + "accounts.payments", "deposit", "Deposit requests and addresses."
+        ),
+        "withdrawal": LazyCommand(
             HERE + "accounts.payments", "withdrawal", "Withdrawals and allow-lists."
         ),
-        "funding": Lazy(
+        "funding": LazyCommand(
             HERE + "accounts.funding", "funding", "Payment terms and decisions of staff."
         ),
-        "ledger": Lazy(HERE + "accounts.ledger", "ledger", "The ledger: entries, balances."),
-        "liabilities": Lazy(
+        "ledger": LazyCommand(HERE + "accounts.ledger", "ledger", "The ledger: entries, balances."),
+        "liabilities": LazyCommand(
             HERE + "accounts.liabilities", "liabilities", "The proof of liabilities."
         ),
-        "clearing": Lazy(
+        "clearing": LazyCommand(
             HERE + "clearing.group", "clearing", "Obligations, settlement, margin and statements."
         ),
-        "action": Lazy(
+        "action": LazyCommand(
             HERE + "clearing.action", "action", "Corporate actions: dividends, splits, mergers."
         ),
     },
     "Supervise and report": {
-        "kyc": Lazy(HERE + "access.kyc", "kyc", "Customer reviews, sanctions lists, AML alerts."),
-        "surveillance": Lazy(HERE + "compliance.surveillance", "surveillance", "Alerts and cases."),
-        "audit": Lazy(
+        "kyc": LazyCommand(
+            HERE + "access.kyc", "kyc", "Customer reviews, sanctions lists, AML alerts."
+        ),
+        "surveillance": LazyCommand(
+            HERE + "compliance.surveillance", "surveillance", "Alerts and cases."
+        ),
+        "audit": LazyCommand(
             HERE + "compliance.audit", "audit", "The audit trail: search, prove, verify."
         ),
-        "report": Lazy(HERE + "compliance.report", "report", "Regulatory reports."),
+        "report": LazyCommand(HERE + "compliance.report", "report", "Regulatory reports."),
     },
     "Operate nodes and services": {
-        "cluster": Lazy(
+        "cluster": LazyCommand(
             HERE + "operations.cluster", "cluster", "Leadership, fencing and membership."
         ),
-        "shard": Lazy(HERE + "operations.shard", "shard", "Shards: list, add, move, transfer."),
-        "service": Lazy(HERE + "operations.service", "service", "Running services: list, forget."),
-        "fix": Lazy(
+        "shard": LazyCommand(
+            HERE + "operations.shard", "shard", "Shards: list, add, move, transfer."
+        ),
+        "service": LazyCommand(
+            HERE + "operations.service", "service", "Running services: list, forget."
+        ),
+        "fix": LazyCommand(
             HERE + "operations.fix", "fix", "FIX sessions: sessions, reset, disconnect, log."
         ),
-        "record": Lazy(HERE + "operations.record", "record", "Replicated key-value records."),
-        "pki": Lazy(
+        "record": LazyCommand(
+            HERE + "operations.record", "record", "Replicated key-value records."
+        ),
+        "pki": LazyCommand(
             HERE + "operations.pki",
             "pki",
             "Keys and certificates of a cluster: init, issue, revoke.",
         ),
-        "encryption": Lazy(
+        "encryption": LazyCommand(
             HERE + "operations.encryption",
             "encryption",
             "Encryption at rest: keygen, enable, rotate.",
         ),
     },
     "Back up, verify and recover": {
-        "venue": Lazy(
+        "venue": LazyCommand(
             HERE + "operations.venue",
             "venue",
             "The whole venue: backup, restore, promote, failback.",
         ),
-        "backup": Lazy(
+        "backup": LazyCommand(
             HERE + "operations.backup", "backup", "Online backups: create, verify, restore."
         ),
-        "snapshot": Lazy(
+        "snapshot": LazyCommand(
             HERE + "operations.snapshot", "snapshot", "Snapshots: create, list, verify."
         ),
-        "archive": Lazy(
+        "archive": LazyCommand(
             HERE + "operations.archive", "archive", "The log archive on S3: list, fetch."
         ),
-        "journal": Lazy(
+        "journal": LazyCommand(
             HERE + "operations.journal", "journal", "The log of a data directory: verify, dump."
         ),
-        "digest": Lazy(HERE + "operations.digest", "digest", "Digests of state and events."),
-        "dr": Lazy(
+        "digest": LazyCommand(HERE + "operations.digest", "digest", "Digests of state and events."),
+        "dr": LazyCommand(
             HERE + "operations.dr", "dr", "The disaster recovery node: status, test, promote."
         ),
     },
     "Configure exctl": {
-        "context": Lazy(
+        "context": LazyCommand(
             HERE + "local.context", "context", "Saved connections: add, list, show, use."
         ),
-        "completion": Lazy(
+        "completion": LazyCommand(
             HERE + "local.completion", "completion", "Completion for bash, zsh or fish."
         ),
-        "version": Lazy(HERE + "local.version", "version", "Version, engine and codec in use."),
+        "version": LazyCommand(
+            HERE + "local.version", "version", "Version, engine and codec in use."
+        ),
     },
 }
 """The commands by task, as the help lists them."""

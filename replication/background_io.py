@@ -22,7 +22,7 @@ Effects = list[fx.Effect]
 Step = Callable[[Callable[[int], Effects]], None]
 
 
-class Errands:
+class BackgroundIo:
     """Runs the replica's blocking journal reads and register calls on two background threads.
 
     Args:

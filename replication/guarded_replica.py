@@ -13,10 +13,10 @@ from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future
 
-from replication.background_io import Errands
-from replication.hooks import Hooks, ReplicationHalt
+from replication.background_io import BackgroundIo
+from replication.hooks import ReplicationHalt, ReplicationHooks
 from replication.links.port import Links
-from replication.log_view import JOINING, PRIMARY, EntryJournal, LogView
+from replication.log_view import JOINING, PRIMARY, EntryJournal, RoleView
 from replication.log_writer import LogWriter
 from replication.protocol import effects as fx
 from replication.protocol import messages as m
@@ -42,11 +42,11 @@ class GuardedReplica(PublishedLog):
         register: ConsensusRegister,
         snapshots: SnapshotPort,
         *,
-        hooks: Hooks,
+        hooks: ReplicationHooks,
         clock_ns: Callable[[], int],
     ) -> None:
         super().__init__(
-            LogView(JOINING, replica.role.epoch, ""), replica.committed_index, clock_ns
+            RoleView(JOINING, replica.role.epoch, ""), replica.committed_index, clock_ns
         )
         self._replica = replica
         self._links = links
@@ -57,7 +57,7 @@ class GuardedReplica(PublishedLog):
         self._lock = threading.Lock()
         self._reshaping = threading.Lock()  # keeps pruning apart from truncation and install
         self._todo: deque[fx.Effect] = deque()
-        self._outbox: deque[fx.Send] = deque()
+        self._outbox: deque[fx.SendMessage] = deque()
         self._sending = threading.Lock()
         self._is_held_back = False  # by a barrier at the log's writer, or for good by a fault
         self._view_no = 0
@@ -66,7 +66,7 @@ class GuardedReplica(PublishedLog):
         self._attention = threading.Event()  # wakes the ticker early
         self._refused: set[tuple[str, int]] = set()
         self._writer = LogWriter(journal, self._flushed, hooks.fault)
-        self._errands = Errands(replica, journal, snapshots, self._step, hooks.fault)
+        self._errands = BackgroundIo(replica, journal, snapshots, self._step, hooks.fault)
 
     def _step(self, give: Callable[[int], Effects]) -> None:
         with self._lock:
@@ -114,9 +114,9 @@ class GuardedReplica(PublishedLog):
 
     # Fast path for the three effects on every entry's commit path; `match` is slower.
     def _perform(self, effect: fx.Effect) -> None:
-        if type(effect) is fx.Send:
+        if type(effect) is fx.SendMessage:
             self._outbox.append(effect)
-        elif type(effect) is fx.Append:
+        elif type(effect) is fx.WriteEntries:
             self._writer.put(effect)
         elif type(effect) is fx.Committed:
             self.committed_index = effect.index
@@ -128,18 +128,18 @@ class GuardedReplica(PublishedLog):
 
     def _perform_rare(self, effect: fx.Effect) -> None:
         match effect:
-            case fx.Role(role, epoch, primary):
-                self._turn(LogView(role, epoch, primary, epoch))
-            case fx.Hold(on):
+            case fx.RoleChanged(role, epoch, primary):
+                self._turn(RoleView(role, epoch, primary, epoch))
+            case fx.HoldSequencing(on):
                 self._renew_lease()
                 self._hold(on)
-            case fx.Promise(epoch):
+            case fx.StorePromise(epoch):
                 self._hooks.promise(epoch)
             case fx.ClearDoubt():
                 self.clear_doubt()
             case fx.CompareAndSet():
                 self._errands.change(self._register, effect)
-            case fx.Truncate():
+            case fx.TruncateLog():
                 self._barrier(lambda: self._cut(effect))
             case fx.InstallSnapshot():
                 self._barrier(lambda: self._install(effect))
@@ -149,26 +149,26 @@ class GuardedReplica(PublishedLog):
                 self._errands.read_entries(effect)
             case fx.ReadChunk():
                 self._errands.read_chunk(effect)
-            case fx.Membership(value, what):
+            case fx.MembershipChanged(value, what):
                 self.pause = self._replica.pause
                 self._hooks.membership(value, what)
             case fx.NewGeneration(value):
                 self._register = self._hooks.new_generation(value)
-            case fx.Answer(request, is_open=True, text=text):
+            case fx.AnswerOperator(request, is_open=True, text=text):
                 self._answers.pop(request).set_exception(OutcomeUnknown(text))
-            case fx.Answer(request, ok, text):
+            case fx.AnswerOperator(request, ok, text):
                 self._answers.pop(request).set_result((ok, text))
-            case fx.Alarm(name, text):
+            case fx.SetAlarm(name, text):
                 self._hooks.alarm(name, text)
             case fx.CloseLink(peer, link):
                 self._refused.add((peer, link))
-            case fx.Halt(code, text):
+            case fx.HaltNode(code, text):
                 self._hooks.fault(ReplicationHalt(code, text))
             case _:
                 self._hooks.fault(ReplicationHalt("UNKNOWN_EFFECT", repr(effect)))
 
     # Publish a role change. A new primary waits until all queued writes are in the log.
-    def _turn(self, view: LogView) -> None:
+    def _turn(self, view: RoleView) -> None:
         self._view_no += 1
         number = self._view_no
         self._set_lease(0, 0)
@@ -179,7 +179,7 @@ class GuardedReplica(PublishedLog):
         else:
             self._publish(view, number)
 
-    def _publish(self, view: LogView, number: int) -> None:
+    def _publish(self, view: RoleView, number: int) -> None:
         if number == self._view_no:
             self._follow(view)
 
@@ -199,7 +199,7 @@ class GuardedReplica(PublishedLog):
 
     # --- what other threads do ------------------------------------------------------------------
 
-    def _cut(self, effect: fx.Truncate) -> None:
+    def _cut(self, effect: fx.TruncateLog) -> None:
         self._hooks.cut(effect.first_removed, effect.reason)
         self._done_with(lambda ns: self._replica.on_truncated(ns, effect.first_removed))
 

@@ -21,7 +21,7 @@ class LinkRefused(FrameError):
     """A peer's replication frame was malformed or refused, so its link is closed."""
 
 
-class Hooks(NamedTuple):
+class ReplicationHooks(NamedTuple):
     """The callbacks through which log replication stores state in its node and raises alarms.
 
     They run on any thread, and only `install` may block for long.

@@ -2,7 +2,7 @@
 
 An incarnation identifies a data directory and changes when that is wiped or replaced. A boot id
 identifies one run of the process. Promoting a DR node raises the cluster's generation
-(`Identity.of_generation`).
+(`ReplicaIdentity.of_generation`).
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ SCHEMA_VERSION: Final = 2
 """Message schema version. Peers with another one are refused with SCHEMA_VERSION."""
 
 
-class Identity(msgspec.Struct, frozen=True):
+class ReplicaIdentity(msgspec.Struct, frozen=True):
     """A node's identity in its cluster: name, kind, data directory, process and versions.
 
     Attributes:
@@ -58,7 +58,7 @@ class Identity(msgspec.Struct, frozen=True):
         """64 bits that stand for the cluster id in every message."""
         return cluster_hash(self.cluster_id)
 
-    def of_generation(self, generation: int) -> Identity:
+    def of_generation(self, generation: int) -> ReplicaIdentity:
         """This node's identity in another generation."""
         return msgspec.structs.replace(self, generation=generation)
 

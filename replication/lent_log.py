@@ -5,8 +5,8 @@ from __future__ import annotations
 import threading
 from collections.abc import Sequence
 
-from replication.native_port import Loop, Wire
-from replication.protocol.grant import Advance, Grant
+from replication.native_port import GrantLoop, NativeWire
+from replication.protocol.native_grant import GrantProgress, NativeGrant
 from storage.journal import LmdbJournal
 
 
@@ -17,27 +17,27 @@ class LentLog:
     it.
     """
 
-    def __init__(self, loop: Loop, journal: LmdbJournal) -> None:
+    def __init__(self, loop: GrantLoop, journal: LmdbJournal) -> None:
         self.end = loop.end
         self.renew = loop.renew
         self.is_writing_durable_mark = loop.is_writing_durable_mark
         self._loop, self._journal = loop, journal
         self._adopting = threading.Lock()
 
-    def begin(self, grant: Grant, wires: Sequence[Wire | None]) -> LentLog:
+    def begin(self, grant: NativeGrant, wires: Sequence[NativeWire | None]) -> LentLog:
         """Hand the log and the grant's links over. A link that is gone ends the grant at once."""
         self._loop.begin(grant, list(wires), self._journal.lend())
         self._journal.after_checkpoint(self._checkpointed)
         return self
 
-    def take(self) -> Advance:
+    def take(self) -> GrantProgress:
         """Give the journal what was flushed, and return the progress. Any thread."""
         with self._adopting:
             advance, written = self._loop.take_progress()
             for one in written:
                 if self._journal.adopt(one):
                     self._journal.after_checkpoint(self._checkpointed)
-        return Advance(*advance)
+        return GrantProgress(*advance)
 
     def run(self) -> list[tuple[int, bytes]]:
         """Serve until the grant ends; return the unwritten entries. Raises DiskFaultError."""

@@ -11,9 +11,9 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 
 from replication.lent_log import LentLog
-from replication.log_view import PRIMARY, STOPPED, EntryJournal, LogView
-from replication.native_port import Loop
-from replication.protocol.grant import Grant
+from replication.log_view import PRIMARY, STOPPED, EntryJournal, RoleView
+from replication.native_port import GrantLoop
+from replication.protocol.native_grant import NativeGrant
 from storage.journal import LmdbJournal
 
 _FOR_EVER_NS = (1 << 64) - 1
@@ -32,7 +32,7 @@ class LocalLog:
 
     def __init__(self, journal: EntryJournal, *, epoch: int, node_name: str) -> None:
         self._journal = journal
-        self._view = LogView(PRIMARY, epoch, node_name, epoch)
+        self._view = RoleView(PRIMARY, epoch, node_name, epoch)
         self.is_read = False
         self._is_pruning = False
         self._lent: LentLog | None = None
@@ -40,7 +40,7 @@ class LocalLog:
         self._on_change: Callable[[], None] = _nobody
 
     @property
-    def view(self) -> LogView:
+    def view(self) -> RoleView:
         """Role, epoch and primary."""
         return self._view
 
@@ -99,14 +99,14 @@ class LocalLog:
         """What stands against a grant, or ""."""
         return "stopping" if not self.may_serve else "pruning" if self._is_pruning else ""
 
-    def grant(self, loop: Loop) -> Callable[[], None] | None:
+    def grant(self, loop: GrantLoop) -> Callable[[], None] | None:
         """Lend the log to a loop, and return what runs it; None if not now."""
         journal = self._journal
         if not isinstance(journal, LmdbJournal):
             return None
         self._writing.acquire()
         last, digest = journal.last_index, journal.last_chain_digest
-        alone = Grant(True, b"", [], [], last, digest, last)  # noqa: FBT003 - it leads
+        alone = NativeGrant(True, b"", [], [], last, digest, last)  # noqa: FBT003 - it leads
         try:
             self._lent = lent = LentLog(loop, journal).begin(alone, [])
         except BaseException:
@@ -170,7 +170,7 @@ class LocalLog:
 
     def stop(self) -> None:
         """Take no more entries."""
-        self._view = LogView(STOPPED, self._view.epoch, "")
+        self._view = RoleView(STOPPED, self._view.epoch, "")
         self._review()
         self._on_change()
 

@@ -1,4 +1,4 @@
-"""A node's replication role (`LogView`) and the `EntryJournal` protocol."""
+"""A node's replication role (`RoleView`) and the `EntryJournal` protocol."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ FENCED: Final = "fenced"
 STOPPED: Final = "stopped"
 
 
-class LogView(NamedTuple):
+class RoleView(NamedTuple):
     """A node's replication role, its epoch and the primary's name ("" = unknown).
 
     `since` is the epoch in which a primary took over. The epoch can rise within one leadership,

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import Final
 
 from replication.log_view import EntryJournal
-from replication.protocol.effects import Append
+from replication.protocol.effects import WriteEntries
 
 JOIN_BYTES_MAX: Final = 8 << 20
 """Entries written in one transaction, bytes; bounds how long others wait for it."""
@@ -22,7 +22,7 @@ RECHECK_S: Final = 0.02
 """How often `hold` rechecks `is_wanted` while it waits."""
 
 
-Work = Append | Callable[[], None]
+Work = WriteEntries | Callable[[], None]
 
 
 class LogWriter:
@@ -131,7 +131,7 @@ class LogWriter:
             self._end(error)
 
     def _do(self, work: Work) -> None:
-        if isinstance(work, Append):
+        if isinstance(work, WriteEntries):
             self._journal.append(work.entries, committed=work.committed)
             self._on_durable(self._journal.last_index, self._journal.last_chain_digest)
         else:
@@ -160,14 +160,14 @@ class LogWriter:
     def _take(self) -> Work:
         self._busy = True
         work = self._queue.popleft()
-        if not self._queue or not isinstance(work, Append):
+        if not self._queue or not isinstance(work, WriteEntries):
             return work
         entries, committed, size = list(work.entries), work.committed, work.size
-        while self._queue and isinstance(follows := self._queue[0], Append):
+        while self._queue and isinstance(follows := self._queue[0], WriteEntries):
             size += follows.size
             if size > JOIN_BYTES_MAX:
                 break
             self._queue.popleft()
             entries += follows.entries
             committed = max(committed, follows.committed)
-        return Append(entries, committed)
+        return WriteEntries(entries, committed)

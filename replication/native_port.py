@@ -7,7 +7,7 @@ from typing import Any, Protocol
 from storage.journal import Written
 
 
-class Wire(Protocol):
+class NativeWire(Protocol):
     """Interface of a replication link's C++ connection, which the native loop can share.
 
     `exchange/native/_loop.pyi` describes it.
@@ -29,7 +29,7 @@ class Wire(Protocol):
     def loop_bytes(self) -> tuple[int, int]: ...
 
 
-class Loop(Protocol):
+class GrantLoop(Protocol):
     """Interface of the C++ event loop that writes and replicates the log during one grant.
 
     `exchange/native/_loop.pyi` describes it.

@@ -15,9 +15,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from replication.freshness import Freshness
-from replication.log_view import PRIMARY, LogView
+from replication.log_view import PRIMARY, RoleView
 from replication.protocol.timing import NS_PER_S
+from replication.staleness import StalenessTracker
 
 APPLY_AFTER_NS: Final = 100_000_000
 """How long a follower without subscribers batches commits, to leave CPU for order entry."""
@@ -36,7 +36,7 @@ class PublishedLog:
         why_no_grant: what stood against a grant at the last tick, or "".
     """
 
-    def __init__(self, view: LogView, committed_index: int, clock_ns: Callable[[], int]) -> None:
+    def __init__(self, view: RoleView, committed_index: int, clock_ns: Callable[[], int]) -> None:
         self.view = view
         self.committed_index = committed_index
         self.is_cut_off = False
@@ -45,7 +45,7 @@ class PublishedLog:
         self.is_read = False
         self.why_no_grant = "starting"
         self._clock_ns = clock_ns
-        self._fresh = Freshness(clock_ns())
+        self._fresh = StalenessTracker(clock_ns())
         self._lease_until_ns = 0
         self._untold_ns = 0  # time of the oldest commit not yet notified; 0 = none
         self._on_change: Callable[[], None] = _nobody
@@ -91,7 +91,7 @@ class PublishedLog:
             self._tell_if_due()
         return self.is_read or self._untold_ns > 0
 
-    def _follow(self, view: LogView) -> None:
+    def _follow(self, view: RoleView) -> None:
         self.view = view
         self._untold_ns = 0
         self._on_change()

@@ -23,17 +23,17 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from replication.guarded_replica import GuardedReplica
-from replication.hooks import Hooks, LinkRefused
+from replication.hooks import LinkRefused, ReplicationHooks
 from replication.identity import ClusterPlan
 from replication.lent_log import LentLog
 from replication.links.port import Links
-from replication.log_view import PRIMARY, EntryJournal, LogView
-from replication.native_port import Loop, Wire
+from replication.log_view import PRIMARY, EntryJournal, RoleView
+from replication.native_port import GrantLoop, NativeWire
 from replication.protocol import messages as m
-from replication.protocol.digest_watch import DIGEST_EVERY
-from replication.protocol.grant import Grant
-from replication.protocol.health import Vitals
-from replication.protocol.remote_copy import LossBound
+from replication.protocol.digest_comparison import DIGEST_EVERY
+from replication.protocol.disaster_recovery import LossBound
+from replication.protocol.health import HealthReadings
+from replication.protocol.native_grant import NativeGrant
 from replication.protocol.replica import NotPrimaryError, Replica
 from replication.protocol.replica_status import ReplicaStatus
 from replication.protocol.timing import NS_PER_S
@@ -49,15 +49,15 @@ OFFERED_RECHECK_S: Final = 0.002
 """Polling interval for an entry that waits for a planned switch to finish."""
 
 
-class Lendable(NamedTuple):
+class GrantResources(NamedTuple):
     """What a node needs in order to lend its log to the native loop.
 
     That is the journal, each peer's connection by link generation, and a factory of follower loops.
     """
 
     journal: LmdbJournal
-    wire: Callable[[str, int], Wire | None]
-    new_loop: Callable[[], Loop]
+    wire: Callable[[str, int], NativeWire | None]
+    new_loop: Callable[[], GrantLoop]
 
 
 class Replicator(GuardedReplica):
@@ -85,9 +85,9 @@ class Replicator(GuardedReplica):
         register: ConsensusRegister,
         snapshots: SnapshotPort,
         *,
-        hooks: Hooks,
+        hooks: ReplicationHooks,
         clock_ns: Callable[[], int] = monotonic_ns,
-        lendable: Lendable | None = None,
+        lendable: GrantResources | None = None,
         is_greeting: Callable[[str], bool] = lambda _: False,
     ) -> None:
         super().__init__(
@@ -100,7 +100,7 @@ class Replicator(GuardedReplica):
         self._is_pruning = False
         self._applied = (0, b"")
         self._told_applied = 0
-        self._vitals: deque[Vitals] = deque(maxlen=1)
+        self._vitals: deque[HealthReadings] = deque(maxlen=1)
         self._stopping = threading.Event()
         self._ticker = threading.Thread(target=self._tick_on, name="replica-ticker", daemon=True)
 
@@ -121,7 +121,7 @@ class Replicator(GuardedReplica):
         """Whether the native loop writes the log."""
         return self._lent is not None
 
-    def grant(self, loop: Loop) -> Callable[[], None] | None:
+    def grant(self, loop: GrantLoop) -> Callable[[], None] | None:
         """As primary: lend the log to a loop, and return what runs it; None if not now."""
         if not self._writer.hold(lambda: False):
             return None
@@ -294,7 +294,7 @@ class Replicator(GuardedReplica):
             )
         )
 
-    def set_vitals(self, vitals: Vitals) -> None:
+    def set_vitals(self, vitals: HealthReadings) -> None:
         """Report this node's measurements (rules 16 and 17). Never blocks: a tick takes them."""
         self._vitals.append(vitals)
 
@@ -351,12 +351,12 @@ class Replicator(GuardedReplica):
     # --- grants ---------------------------------------------------------------------------------
 
     # On the thread that may write the log.
-    def _give(self, loop: Loop, *, leads: bool) -> LentLog | None:
+    def _give(self, loop: GrantLoop, *, leads: bool) -> LentLog | None:
         if (lendable := self._lendable) is None:
             return None
         lent = LentLog(loop, lendable.journal)
 
-        def start(grant: Grant) -> LentLog:
+        def start(grant: NativeGrant) -> LentLog:
             return lent.begin(grant, [lendable.wire(*link) for link in grant.links])
 
         with self._lock:
@@ -385,7 +385,7 @@ class Replicator(GuardedReplica):
         if self._lendable and not is_busy and self.view.role != PRIMARY:
             self._writer.put(partial(self._follow_natively, self._lendable))
 
-    def _follow_natively(self, lendable: Lendable) -> None:
+    def _follow_natively(self, lendable: GrantResources) -> None:
         try:
             loop = lendable.new_loop()
         except OSError:
@@ -410,7 +410,7 @@ class Replicator(GuardedReplica):
     # --- inputs of the machine ------------------------------------------------------------------
 
     # Returns False while a transfer offer is outstanding; the caller retries.
-    def _propose(self, view: LogView, entries: Sequence[tuple[int, bytes]]) -> bool:
+    def _propose(self, view: RoleView, entries: Sequence[tuple[int, bytes]]) -> bool:
         with self._lock:
             if self._replica.is_offered:
                 return False

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from replication.protocol.log_stream import SnapshotFacts
+from replication.protocol.log_stream import SnapshotDescriptor
 
 
 class SnapshotPort(Protocol):
@@ -13,7 +13,7 @@ class SnapshotPort(Protocol):
     It is called on the replicator's threads, and each method is atomic.
     """
 
-    def newest(self) -> SnapshotFacts | None:
+    def newest(self) -> SnapshotDescriptor | None:
         """The newest valid snapshot that can be sent to a follower."""
 
     def read_chunk(self, log_index: int, chunk: int) -> bytes:

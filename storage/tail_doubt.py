@@ -1,7 +1,7 @@
 """The durable record that a log may have lost entries at its end.
 
 It is stored before the evidence is overwritten, and stays until replication has settled the
-question (`replication/protocol/recovery.py`).
+question (`replication/protocol/log_recovery.py`).
 """
 
 from __future__ import annotations

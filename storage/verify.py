@@ -32,7 +32,7 @@ from storage.errors import (
 )
 from storage.marker import MARKER_FILE
 from storage.pages import DATA_FILE, LMDB_LOCK_FILE
-from storage.verify_content import NEEDS, STAGES, Fault, Findings, run_stage
+from storage.verify_content import NEEDS, STAGES, Findings, StorageFault, run_stage
 
 Progress = Callable[[str, int, int], None]
 """Called with (stage, done, total) now and then; total counts the records of the stage."""
@@ -54,7 +54,7 @@ class VerifyReport:
     """
 
     path: Path
-    faults: tuple[Fault, ...]
+    faults: tuple[StorageFault, ...]
     notes: tuple[str, ...]
     skipped: tuple[str, ...]
     facts: dict[str, int | str]
@@ -66,10 +66,10 @@ class VerifyReport:
 
 
 @dataclass(slots=True)
-class _Gathered:
+class _CollectedFindings:
     """The faults, notes and facts that the integrity check's subprocess has reported so far."""
 
-    faults: list[Fault] = field(default_factory=list)
+    faults: list[StorageFault] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     facts: dict[str, int | str] = field(default_factory=dict)
     damaged: set[str] = field(default_factory=set)
@@ -89,7 +89,7 @@ def verify(path: Path, *, progress: Progress | None = None) -> VerifyReport:
     refuse_unfinished_rewrite(path)
     if (path / KEYRING_FILE).exists():
         load_cipher(path)  # a wrong key is a refusal, not damage
-    gathered = _Gathered()
+    gathered = _CollectedFindings()
     skipped: list[str] = []
     waiting = list(STAGES)
     while waiting:
@@ -123,7 +123,7 @@ def _runnable(stages: Sequence[str], damaged: set[str]) -> tuple[list[str], list
 
 
 def _run_child(
-    path: Path, stages: Sequence[str], gathered: _Gathered, progress: Progress | None
+    path: Path, stages: Sequence[str], gathered: _CollectedFindings, progress: Progress | None
 ) -> int:
     """Run stages in a child until one has faults, dies, or all are done; return how many ran."""
     command = [sys.executable, "-P", "-m", "storage.verify", "--child", str(path), *stages]
@@ -149,11 +149,11 @@ def _run_child(
 
 
 def _gather(
-    report: dict[str, object], stage: str, gathered: _Gathered, progress: Progress | None
+    report: dict[str, object], stage: str, gathered: _CollectedFindings, progress: Progress | None
 ) -> None:
     match report:
         case {"fault": dict(fields)}:
-            gathered.faults.append(Fault(**fields))
+            gathered.faults.append(StorageFault(**fields))
             gathered.damaged.add(stage)
         case {"unchecked": str(why)}:
             raise OutOfResourcesError(f"{stage} could not be checked: {why}")
@@ -168,13 +168,13 @@ def _gather(
             raise RuntimeError(f"the checker sent what is not a report: {report}")
 
 
-def _death(path: Path, stage: str, status: int, stderr: str) -> Fault:
+def _death(path: Path, stage: str, status: int, stderr: str) -> StorageFault:
     how = f"with exit status {status}" if status > 0 else f"by {signal.Signals(-status).name}"
     lines = stderr.splitlines()
     detail = f" ({lines[-1]})" if lines else ""
     way_out = REBUILD if NEEDS.get(stage, {stage}) == {"index structure"} else RENEW
     action = f"{_DIED_ACTION} {way_out}"
-    return Fault(str(path), "", stage, f"the checker ended {how}{detail}", action)
+    return StorageFault(str(path), "", stage, f"the checker ended {how}{detail}", action)
 
 
 def _child(path: Path, stages: Sequence[str]) -> int:

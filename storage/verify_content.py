@@ -73,7 +73,7 @@ _BATCHES_PER_READ: Final = 512
 
 
 @dataclass(frozen=True, slots=True)
-class Fault:
+class StorageFault:
     """A corruption that the integrity check found: where, what differs, and what to do."""
 
     file: str
@@ -94,14 +94,14 @@ class Findings:
         """Pass each report on to `emit`, one dictionary with a single key."""
         self._emit = emit
 
-    def fault(self, error: StorageError | Fault) -> None:
+    def fault(self, error: StorageError | StorageFault) -> None:
         """Report damage."""
         if isinstance(error, CorruptionError):
-            fault = Fault(error.file, error.database, error.key, error.what, error.action)
-        elif isinstance(error, Fault):
+            fault = StorageFault(error.file, error.database, error.key, error.what, error.action)
+        elif isinstance(error, StorageFault):
             fault = error
         else:
-            fault = Fault("", "", "", str(error), "")
+            fault = StorageFault("", "", "", str(error), "")
         self._emit({"fault": asdict(fault)})
 
     def note(self, text: str) -> None:
@@ -161,7 +161,9 @@ def _check_directory(path: Path, findings: Findings) -> None:
     if marker is None:
         file = str(path / MARKER_FILE)
         what = "the marker file is missing"
-        findings.fault(Fault(file, "", "", what, "Restore it from a copy of this directory."))
+        findings.fault(
+            StorageFault(file, "", "", what, "Restore it from a copy of this directory.")
+        )
     elif marker.has_wal:
         check_wal(path, read_live)
     for environment in environment_paths(path)[:2]:
@@ -185,7 +187,7 @@ def _check_structure(path: Path, environment: Path, findings: Findings) -> None:
         faults = structure_faults(environment)
     file, action = str(environment / DATA_FILE), way_out(environment)
     for what in faults:
-        findings.fault(Fault(file, "", "LMDB pages", what, action))
+        findings.fault(StorageFault(file, "", "LMDB pages", what, action))
 
 
 def _check_meta(env: LmdbEnv, findings: Findings) -> None:
@@ -244,13 +246,13 @@ def _check_events(env: LmdbEnv, findings: Findings) -> None:
             continue
         if expected and batch.first_seq != expected and not _is_first(env, txn, key):
             what = f"the batches from seq {expected} on are missing before this one"
-            findings.fault(Fault(env.file, events.DATABASE, name, what, REBUILD))
+            findings.fault(StorageFault(env.file, events.DATABASE, name, what, REBUILD))
         expected = batch.last_seq + 1
         index = env.database(events.INDEX_DATABASE)
         for listed in (one for one in names if txn.get(one, db=index) is None):
             key_name = f"key {listed.hex()}"
             what = f"the index record of the batch of seq {batch.first_seq} is missing"
-            findings.fault(Fault(env.file, events.INDEX_DATABASE, key_name, what, REBUILD))
+            findings.fault(StorageFault(env.file, events.INDEX_DATABASE, key_name, what, REBUILD))
     findings.fact("event_batches", batches)
     findings.fact("last_event_seq", max(expected - 1, 0))
 
@@ -275,7 +277,7 @@ def _check_index(env: LmdbEnv, findings: Findings) -> None:
         owner, _ = decode_index(body)
         if txn.get(owner.to_bytes(8, "big"), db=database) is None:
             what = f"the batch of seq {owner} that owns this record is missing"
-            findings.fault(Fault(env.file, events.INDEX_DATABASE, name, what, REBUILD))
+            findings.fault(StorageFault(env.file, events.INDEX_DATABASE, name, what, REBUILD))
     findings.fact("index_records", count)
 
 
@@ -306,7 +308,7 @@ def _check_archive(env: LmdbEnv, directory: Path, findings: Findings) -> None:
         if ends.get(segment.last_index, segment.last_chain_digest) != segment.last_chain_digest:
             what = f"it ends in another entry {segment.last_index} than the log before the next one"
             findings.fault(
-                Fault(str(file), "", "", what, "It belongs to another log: move it away.")
+                StorageFault(str(file), "", "", what, "It belongs to another log: move it away.")
             )
         ends[segment.first_index - 1] = segment.previous_chain_digest
     for first, after, file in gaps(directory):
@@ -316,7 +318,9 @@ def _check_archive(env: LmdbEnv, directory: Path, findings: Findings) -> None:
         except FileNotFoundError:
             continue  # moved away meanwhile
         except CorruptionError as error:
-            findings.fault(Fault(str(file), "", "", error.what, "Restore it or move it away."))
+            findings.fault(
+                StorageFault(str(file), "", "", error.what, "Restore it or move it away.")
+            )
     findings.fact("archive_files", len(files))
 
 

@@ -101,7 +101,7 @@ class Lap(NamedTuple):
     salt: bytes = b""
 
 
-class Inspection(NamedTuple):
+class WalInspection(NamedTuple):
     """What can still be read from a write-ahead log that may be damaged.
 
     Attributes:
@@ -133,7 +133,7 @@ def read_wal(path: Path) -> Lap:
     return _read(path, _content(path), HALF_BYTES)
 
 
-def inspect_wal(path: Path, half_bytes: int = 0) -> Inspection:
+def inspect_wal(path: Path, half_bytes: int = 0) -> WalInspection:
     """Read whatever is valid in a file that nobody writes to. `half_bytes`: as its writer's."""
     half_bytes = half_bytes or HALF_BYTES
     content, damage = _content(path), None
@@ -155,7 +155,7 @@ def inspect_wal(path: Path, half_bytes: int = 0) -> Inspection:
     # A newer lap could have begun only in the other half.
     is_newest = any(one.number and one.number % 2 != last.lap % 2 for one in (lap, before))
     bodies = [frame.body for frame in sorted(frames.values()) if frame.lap >= last.lap - 1]
-    return Inspection(damage, bodies, has_end and is_newest and not lacks_durable)
+    return WalInspection(damage, bodies, has_end and is_newest and not lacks_durable)
 
 
 def _content(path: Path) -> bytes:

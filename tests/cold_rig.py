@@ -11,7 +11,7 @@ from unittest import mock
 
 import sqlalchemy as sa
 
-from exchange.services.runtime.cold.mover import Mover
+from exchange.services.runtime.cold.mover import ColdMover
 from tests.conformance.seaweed import S3
 
 END_NS = 2**62
@@ -75,7 +75,7 @@ def config_of(s3):
 
 def mover_of(v, name):
     ctx = v.context(name)
-    mover = Mover(ctx, ctx.stores[0], moves=True)
+    mover = ColdMover(ctx, ctx.stores[0], moves=True)
     ctx.cleanup.callback(mover.objects.close)
     return mover
 

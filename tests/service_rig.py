@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from cli.local.ports import free_node_ports
 from exchange.client import AsyncClient, ClientError
 from exchange.config.node_config import AuthConfig, NodeConfig
@@ -23,7 +23,7 @@ from exchange.node.composition import Node
 from exchange.node.data.retention import first_needed
 from exchange.services.runtime.definition import load_service
 from exchange.services.runtime.hosting.host import ServiceHost
-from exchange.services.runtime.hosting.runner import Runner
+from exchange.services.runtime.hosting.runner import ServiceRunner
 from exchange.services.runtime.settings import make_plan
 from storage.archive import prune
 from storage.data_directory import DataDirectory
@@ -92,7 +92,7 @@ class Venue:
 
     async def restart(self, name):
         await self.stop(name)
-        self.host.runners[name] = Runner(name, self.host.shared)
+        self.host.runners[name] = ServiceRunner(name, self.host.shared)
         await self.host.settle(TIMEOUT_S)
 
     async def crash(self, name):

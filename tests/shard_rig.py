@@ -9,7 +9,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from cli.local.ports import free_port
 from exchange.config.node_config import AuthConfig, NodeConfig
 from exchange.model.venue.editions import NEWEST_EDITION

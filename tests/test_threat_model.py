@@ -11,7 +11,7 @@ from cli.security import pki
 from exchange.client import AsyncClient
 from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
-from exchange.rpc.access.certificate_expiry import shake_hands
+from exchange.rpc.access.tls.certificate_expiry import shake_hands
 from exchange.services.identity.schema import LOGINS
 from exchange.services.runtime.access.listeners import checked_address
 from exchange.services.runtime.settings import Settings

@@ -15,7 +15,7 @@ from exchange.api.v1.index import HOST_OF, PER_SHARD_HOSTS
 from exchange.client.shards.routing import ROUTERS
 from exchange.codegen import order_terms
 from exchange.codegen.__main__ import CODEC_HEADER, COMMON_PROTO, generate, generate_terms
-from exchange.model.orders.term_table import Term, Unit
+from exchange.model.orders.term_table import Term, TermUnit
 from exchange.rpc.catalogue import all_rpcs
 from exchange.services.runtime.definition import load_service
 from exchange.services.web.market.account_views import Order
@@ -80,7 +80,9 @@ def test_generated_code_equals_the_proto_files(tmp_path):
     ],
 )
 def test_a_faulty_term_is_refused_before_anything_is_written(tmp_path, monkeypatch, row, problem):
-    term = Term(**{"name": "trial", "proto": 90, "since": 99} | row, unit=Unit.COUNT, summary="")
+    term = Term(
+        **{"name": "trial", "proto": 90, "since": 99} | row, unit=TermUnit.COUNT, summary=""
+    )
     for table in ("ALL_TERMS", "NAMED_TERMS"):
         monkeypatch.setattr(order_terms, table, (*getattr(order_terms, table), term))
 
@@ -98,7 +100,7 @@ def test_a_term_cannot_take_the_name_of_an_option_or_field(monkeypatch):
     terms, missed = order_terms.NAMED_TERMS, []
     for column, names in used.items():
         for name in sorted(names):
-            term = Term("trial", Unit.COUNT, 90, "", **{column: name})
+            term = Term("trial", TermUnit.COUNT, 90, "", **{column: name})
             monkeypatch.setattr(order_terms, "NAMED_TERMS", (*terms, term))
             if not any(order_terms.problems()):
                 missed.append(f"{column} {name}")

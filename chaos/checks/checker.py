@@ -17,9 +17,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
-from chaos.checks.facts import Fact, facts_of_event
+from chaos.checks.facts import ReportFacts, facts_of_event
 from chaos.checks.fold import MarketFold
-from chaos.checks.history import Key, Sent
+from chaos.checks.history import CommandKey, SentCommand
 from exchange.engine.build import build_engine
 from exchange.engine.port import REFERENCE, Engine
 from exchange.model.batches.batch import EventBatch
@@ -56,14 +56,14 @@ class Violation(NamedTuple):
     text: str
 
 
-class Effect(NamedTuple):
+class ReplayedCommand(NamedTuple):
     """What one command did in the checker's replay of the log: its execution reports."""
 
     log_index: int
-    facts: tuple[Fact, ...]
+    facts: tuple[ReportFacts, ...]
 
 
-class Checker:
+class HistoryChecker:
     """Replays a chaos run's log on its own engine, and checks what clients saw against it.
 
     Args:
@@ -79,9 +79,9 @@ class Checker:
         self.violations: list[Violation] = []
         self.commands = 0
         self._fold = MarketFold()
-        self._effects: dict[Key, Effect] = {}
-        self._answers: dict[Key, list[Effect]] = {}
-        self._executions: dict[str, list[Fact]] = {}
+        self._effects: dict[CommandKey, ReplayedCommand] = {}
+        self._answers: dict[CommandKey, list[ReplayedCommand]] = {}
+        self._executions: dict[str, list[ReportFacts]] = {}
         self._members: dict[int, str] = {}
         self._orders: dict[int, OrderState] = {}
         self._epoch = 0
@@ -98,7 +98,7 @@ class Checker:
         if len(self.violations) < VIOLATIONS_MAX:
             self.violations.append(Violation(invariant, text))
 
-    def executions(self, member: str, start_seq: int) -> list[Fact]:
+    def executions(self, member: str, start_seq: int) -> list[ReportFacts]:
         """What the log says of the member so far, from a sequence number on."""
         return [one for one in self._executions.get(member, ()) if one.exec_id >= start_seq]
 
@@ -110,7 +110,7 @@ class Checker:
             self.found("I9", f"after entry {self.log_index}: {text}")
         self._compare_books()
 
-    def check_acknowledged(self, commands: Iterable[Sent]) -> None:
+    def check_acknowledged(self, commands: Iterable[SentCommand]) -> None:
         """Every answer must be what the log says; the replay must have reached them."""
         for command in commands:
             effect = self._effects.get(command.key)
@@ -122,7 +122,7 @@ class Checker:
             for facts in command.answers:
                 self._check_answer(command.key, effect, facts)
 
-    def check_unresolved(self, commands: Sequence[Sent]) -> None:
+    def check_unresolved(self, commands: Sequence[SentCommand]) -> None:
         """None may be left without an outcome once all were sent again."""
         for command in commands:
             self.found("I12", f"{command.key} is {command.state.value} at the end")
@@ -142,7 +142,9 @@ class Checker:
             told = (state_digest, events_digest)
             self.found("I3", f"at entry {log_index} the node tells {told}, the replay gives {own}")
 
-    def check_executions(self, member: str, told: Sequence[Fact], start_seq: int = 1) -> None:
+    def check_executions(
+        self, member: str, told: Sequence[ReportFacts], start_seq: int = 1
+    ) -> None:
         """What a stream of executions told must be the member's events, all from its start on."""
         expected = self.executions(member, start_seq)
         if list(told) == expected:
@@ -221,14 +223,14 @@ class Checker:
                 continue
             if not isinstance(command, NewOrder | CancelOrder | ReplaceOrder | MassCancel):
                 continue
-            key = Key(self._members.get(command.member_id, ""), command.cl_ord_id)
+            key = CommandKey(self._members.get(command.member_id, ""), command.cl_ord_id)
             records = list(map(self._as_answered, batch.by_command.get(position, [])))
             facts = tuple(
                 fact
                 for record in records
                 for fact in facts_of_event(record, command.member_id, batch.head.log_index)
             )
-            effect = Effect(batch.head.log_index, facts)
+            effect = ReplayedCommand(batch.head.log_index, facts)
             self._answers.setdefault(key, []).append(effect)
             if not records:
                 self.found("I1", f"{key} in entry {batch.head.log_index} caused no event")
@@ -252,13 +254,15 @@ class Checker:
         ids = event.cl_ord_id, event.orig_cl_ord_id
         return record._replace(event=Repeated(event.outcome, event.reason, order, *ids))
 
-    def _check_repeat(self, key: Key, repeat: Effect) -> None:
+    def _check_repeat(self, key: CommandKey, repeat: ReplayedCommand) -> None:
         first = self._effects.get(key)
         told = [_outcome(fact) for fact in repeat.facts[:1]]
         if first is None or told != [_outcome(fact) for fact in first.facts[:1]]:
             self.found("I2", f"{key} is repeated as {repeat}, its first outcome was {first}")
 
-    def _check_answer(self, key: Key, effect: Effect, facts: tuple[Fact, ...]) -> None:
+    def _check_answer(
+        self, key: CommandKey, effect: ReplayedCommand, facts: tuple[ReportFacts, ...]
+    ) -> None:
         index = facts[0].log_index
         given = [one for one in self._answers[key] if one.log_index == index and one.facts == facts]
         if not given:
@@ -296,7 +300,7 @@ def _is_without_effect(event: object) -> bool:
     return isinstance(event, Repeated)
 
 
-def _outcome(fact: Fact) -> tuple[object, ...]:
+def _outcome(fact: ReportFacts) -> tuple[object, ...]:
     """What a repeat must tell as the first answer did: which report, of which order, and why."""
     refused = fact.exec_type in {ExecType.REJECTED, ExecType.CANCEL_REJECTED}
     reason = fact.reject_reason if refused else 0

@@ -43,7 +43,7 @@ EXECUTED: dict[type, ExecType] = {
 """Which report tells each side of a trade, and what became of it (R9.4)."""
 
 
-class Fact(NamedTuple):
+class ReportFacts(NamedTuple):
     """An execution report reduced to what the chaos checker compares: no time, no names.
 
     Units are as in the API, and 0 = not given.
@@ -68,12 +68,12 @@ class Fact(NamedTuple):
     poss_dup: bool = False
 
 
-def fact_of_report(report: Any) -> Fact:
+def fact_of_report(report: Any) -> ReportFacts:
     """The fact of an ExecutionReport of the API."""
-    return Fact(*(getattr(report, name) for name in Fact._fields))
+    return ReportFacts(*(getattr(report, name) for name in ReportFacts._fields))
 
 
-def facts_of_event(record: EventRecord, member_id: int, log_index: int) -> list[Fact]:
+def facts_of_event(record: EventRecord, member_id: int, log_index: int) -> list[ReportFacts]:
     """What `record` means to a member: one fact, two for a self-trade (buyer first), or none."""
     event = record.event
     if isinstance(event, Trade | TradeBusted | TradeCorrected):
@@ -94,7 +94,7 @@ def facts_of_event(record: EventRecord, member_id: int, log_index: int) -> list[
         if event.member_id != member_id:
             return []
         return [
-            Fact(
+            ReportFacts(
                 exec_id=record.seq,
                 log_index=log_index,
                 exec_type=ExecType.CANCEL_REJECTED,
@@ -111,7 +111,7 @@ def facts_of_event(record: EventRecord, member_id: int, log_index: int) -> list[
     return _one_order(record, order, log_index)
 
 
-def _one_order(record: EventRecord, order: OrderState, log_index: int) -> list[Fact]:
+def _one_order(record: EventRecord, order: OrderState, log_index: int) -> list[ReportFacts]:
     event, seq = record.event, record.seq
     match event:
         case Accepted():
@@ -146,7 +146,9 @@ def _one_order(record: EventRecord, order: OrderState, log_index: int) -> list[F
             return []
 
 
-def _order_fact(seq: int, log_index: int, exec_type: int, order: OrderState, **more: Any) -> Fact:
+def _order_fact(
+    seq: int, log_index: int, exec_type: int, order: OrderState, **more: Any
+) -> ReportFacts:
     fields: dict[str, Any] = {
         "cl_ord_id": order.cl_ord_id,
         "ord_status": order.ord_status,
@@ -156,4 +158,4 @@ def _order_fact(seq: int, log_index: int, exec_type: int, order: OrderState, **m
         "price": order.price,
         **more,
     }
-    return Fact(seq, log_index, int(exec_type), order.order_id, **fields)
+    return ReportFacts(seq, log_index, int(exec_type), order.order_id, **fields)

@@ -25,7 +25,7 @@ from exchange.model.event import (
 from exchange.model.money.risk_event import PositionAdjusted, TradeBusted, TradeCorrected
 
 
-class Tally(NamedTuple):
+class FillTotals(NamedTuple):
     """The filled quantity and notional of one order, as the chaos checker sums its trades.
 
     They are in base units, and in 1e-9 quote units x base units.
@@ -35,7 +35,7 @@ class Tally(NamedTuple):
     notional: int
 
 
-class Standing(NamedTuple):
+class StandingTrade(NamedTuple):
     """A trade's price and quantity after corrections; a quantity of 0 = it was busted."""
 
     price: int
@@ -60,8 +60,8 @@ class MarketFold:
 
     def __init__(self) -> None:
         self._orders: dict[int, OrderState] = {}
-        self._tallies: dict[int, Tally] = {}
-        self._standing: dict[int, Standing] = {}
+        self._tallies: dict[int, FillTotals] = {}
+        self._standing: dict[int, StandingTrade] = {}
         self._delivered: defaultdict[int, int] = defaultdict(int)
         self.positions: defaultdict[tuple[int, int], int] = defaultdict(int)
         self._levels: defaultdict[int, Side2Levels] = defaultdict(
@@ -92,7 +92,7 @@ class MarketFold:
 
     def expect_moved(self, order: OrderState) -> None:
         """An order is about to arrive from another shard, where its trades so far took place."""
-        self._tallies[order.order_id] = Tally(order.cum_qty, order.cum_notional)
+        self._tallies[order.order_id] = FillTotals(order.cum_qty, order.cum_notional)
 
     def levels(self, instrument_id: int) -> Side2Levels:
         """The displayed book as the feed tells it, price -> level, by side."""
@@ -131,7 +131,7 @@ class MarketFold:
                 found.append(f"order {order.order_id}: quantities do not add up: {order}")
         elif order.leaves_qty:
             found.append(f"order {order.order_id} left the market with {order.leaves_qty} open")
-        tally = self._tallies.get(order.order_id, Tally(0, 0))
+        tally = self._tallies.get(order.order_id, FillTotals(0, 0))
         if tally != (order.cum_qty, order.cum_notional):
             found.append(
                 f"order {order.order_id}: its trades sum to {tally}, it says "
@@ -144,11 +144,11 @@ class MarketFold:
         found = []
         if trade.trade_id in self._standing:
             found.append(f"trade {trade.trade_id} is there already")
-        self._standing[trade.trade_id] = Standing(trade.price, trade.qty)
+        self._standing[trade.trade_id] = StandingTrade(trade.price, trade.qty)
         for order, sign in ((trade.buy, 1), (trade.sell, -1)):
-            before = self._tallies.get(order.order_id, Tally(0, 0))
+            before = self._tallies.get(order.order_id, FillTotals(0, 0))
             notional = before.notional + trade.price * trade.qty
-            self._tallies[order.order_id] = Tally(before.qty + trade.qty, notional)
+            self._tallies[order.order_id] = FillTotals(before.qty + trade.qty, notional)
             self.positions[order.account_id, order.instrument_id] += sign * trade.qty
             found += self._on_order(order)
         if trade.qty <= 0:
@@ -158,18 +158,18 @@ class MarketFold:
     def _on_reversal(self, event: TradeBusted | TradeCorrected) -> list[str]:
         """Take back what the trade moved as it stood, and book what it is now."""
         if isinstance(event, TradeCorrected):
-            former = Standing(event.former_price, event.former_qty)
-            now = Standing(event.price, event.qty)
+            former = StandingTrade(event.former_price, event.former_qty)
+            now = StandingTrade(event.price, event.qty)
         else:
-            former, now = Standing(event.price, event.qty), Standing(0, 0)
-        known = self._standing.get(event.trade_id, Standing(0, 0))
+            former, now = StandingTrade(event.price, event.qty), StandingTrade(0, 0)
+        known = self._standing.get(event.trade_id, StandingTrade(0, 0))
         self._standing[event.trade_id] = now
         for order, sign in ((event.buy, 1), (event.sell, -1)):
             moved = sign * (now.qty - former.qty)
             self.positions[order.account_id, event.instrument_id] += moved
             if event.revised and (tally := self._tallies.get(order.order_id)):
                 value = tally.notional + now.price * now.qty - former.price * former.qty
-                self._tallies[order.order_id] = Tally(tally.qty + now.qty - former.qty, value)
+                self._tallies[order.order_id] = FillTotals(tally.qty + now.qty - former.qty, value)
                 self._orders[order.order_id] = order
         found = [] if known == former else [f"trade {event.trade_id} was {known}, not {former}"]
         found += [

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from chaos.checks.checker import Violation
-from chaos.checks.facts import Fact
+from chaos.checks.facts import ReportFacts
 from exchange.model.enums import ExecType
 
 PRICE_UNIT = 10**5
@@ -17,7 +17,7 @@ Row = tuple[str | int, ...]
 
 
 @dataclass(slots=True)
-class Received:
+class ReceivedMessages:
     """The OUCH messages that one login received during a chaos run.
 
     Attributes:
@@ -30,7 +30,7 @@ class Received:
 
 
 def check_stream(
-    received: Received, executions: Iterable[Fact], *, is_pruned: bool = False
+    received: ReceivedMessages, executions: Iterable[ReportFacts], *, is_pruned: bool = False
 ) -> Iterator[Violation]:
     """Each run must be a gapless part of the log, and only pruning excuses a second run."""
     logged = list(filter(None, map(_of_fact, executions)))
@@ -51,7 +51,7 @@ def check_stream(
             yield Violation("I2" if count else "I1", f"OUCH order {token} is logged {count} times")
 
 
-def _of_fact(fact: Fact) -> Row | None:
+def _of_fact(fact: ReportFacts) -> Row | None:
     token, former = (one.rpartition(":")[2] for one in (fact.cl_ord_id, fact.orig_cl_ord_id))
     price = fact.price // PRICE_UNIT
     canceled = "C", former or token, fact.order_qty - fact.cum_qty

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import asyncio
 
-from chaos.checks.facts import Fact, fact_of_report
-from chaos.rig.access import OPEN, Access
+from chaos.checks.facts import ReportFacts, fact_of_report
+from chaos.rig.access import OPEN, ClientAccess
 
 
-class Follower:
+class ExecutionFollower:
     """A chaos client that subscribes to one member's executions, and resumes through faults.
 
     Start `run` as a task, and end it by cancelling the task.
@@ -27,12 +27,12 @@ class Follower:
         member: str,
         timeout_s: float,
         *,
-        access: Access = OPEN,
+        access: ClientAccess = OPEN,
         start_seq: int = 1,
     ) -> None:
         self.member = member
         self.start_seq = start_seq
-        self.facts: list[Fact] = []
+        self.facts: list[ReportFacts] = []
         self._endpoint = endpoint
         self._access = access
         self._timeout_s = timeout_s

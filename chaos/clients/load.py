@@ -15,8 +15,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from chaos.checks.facts import fact_of_report
-from chaos.checks.history import History, Key
-from chaos.rig.access import OPEN, Access
+from chaos.checks.history import ClientHistory, CommandKey
+from chaos.rig.access import OPEN, ClientAccess
 from exchange.client import (
     AsyncClient,
     OutcomeUnknownError,
@@ -71,7 +71,7 @@ class _Book:
             self.orders[report.order_id] = (report.cl_ord_id, report.order_qty)
 
 
-class Trader:
+class LoadTrader:
     """A chaos client that enters, cancels and replaces one member's random orders.
 
     Args:
@@ -87,11 +87,11 @@ class Trader:
         self,
         endpoint: str,
         member: str,
-        history: History,
+        history: ClientHistory,
         *,
         seed: int,
         commands_per_s: float,
-        access: Access = OPEN,
+        access: ClientAccess = OPEN,
     ) -> None:
         self.member = member
         self.reconnects = 0
@@ -203,8 +203,8 @@ class Trader:
     def _price(self) -> int:
         return (MID_TICKS + self._chance.randrange(-SPREAD_TICKS, SPREAD_TICKS + 1)) * TICK
 
-    def _key(self, command: Command) -> Key:
-        return Key(self.member, command.cl_ord_id)
+    def _key(self, command: Command) -> CommandKey:
+        return CommandKey(self.member, command.cl_ord_id)
 
     def _answered(self, command: Command, reports: Any) -> None:
         self._history.acknowledged(self._key(command), [fact_of_report(one) for one in reports])

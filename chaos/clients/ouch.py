@@ -81,7 +81,7 @@ def decode(message: bytes) -> Any:
     return TYPES[kind](*(x.decode().rstrip() if isinstance(x, bytes) else x for x in values))
 
 
-class Ouch:
+class OuchClient:
     """A minimal OUCH test client that shares no code with the node's.
 
     `received`: the sequenced messages as bytes. `rejected`: the login's reject code.

@@ -10,9 +10,9 @@ import time
 from collections.abc import Sequence
 from contextlib import closing, suppress
 
-from chaos.checks.ouch_stream import Received
+from chaos.checks.ouch_stream import ReceivedMessages
 from chaos.clients.load import MID_TICKS, REFUSED_PAUSE_S, SESSION_TIMEOUT_S, SYMBOLS
-from chaos.clients.ouch import Ouch, cancel, enter, replace
+from chaos.clients.ouch import OuchClient, cancel, enter, replace
 
 ORDERS = 4
 """In a round, which also replaces one of them and cancels those of the round before."""
@@ -45,7 +45,7 @@ class OuchLoad:
         symbol: str = SYMBOLS[0],
         tls: ssl.SSLContext | None = None,
     ) -> None:
-        self.received = Received()
+        self.received = ReceivedMessages()
         self.rounds = self.logins = 0
         self._endpoints, self._login, self._symbol, self._tls = endpoints, login, symbol, tls
         self._chance = random.Random(seed)
@@ -75,7 +75,7 @@ class OuchLoad:
 
     async def _visit(self, endpoint: str) -> None:
         async with asyncio.timeout(SILENCE_S):
-            client = await Ouch.connect(endpoint, tls=self._tls)
+            client = await OuchClient.connect(endpoint, tls=self._tls)
         with closing(client):
             async with asyncio.timeout(SILENCE_S):
                 await client.log_in(*self._login, session=self._session, sequence=self._sequence)
@@ -93,7 +93,7 @@ class OuchLoad:
             while not self._stopping:
                 await self._trade_round(client)
 
-    async def _trade_round(self, client: Ouch) -> None:
+    async def _trade_round(self, client: OuchClient) -> None:
         end, token = f"e{self.rounds}.{self.logins}", ""
         sending = asyncio.create_task(self._send(client, [*self._round, enter(end, stock="NONE")]))
         try:
@@ -109,7 +109,7 @@ class OuchLoad:
         self.rounds += 1
         self._round, self._answered_at = self._draw(), time.monotonic()
 
-    async def _send(self, client: Ouch, requests: Sequence[bytes]) -> None:
+    async def _send(self, client: OuchClient, requests: Sequence[bytes]) -> None:
         for request in requests:
             client.send(request)
             if self._chance.getrandbits(1):  # so that some share an entry

@@ -10,8 +10,8 @@ import time
 from typing import NamedTuple
 
 from chaos.checks.facts import fact_of_report
-from chaos.checks.history import History, Key
-from chaos.rig.access import OPEN, Access
+from chaos.checks.history import ClientHistory, CommandKey
+from chaos.rig.access import OPEN, ClientAccess
 from exchange.client import AsyncClient, ClientError, OutcomeUnknownError
 from exchange.client.orders.commands import new_order
 from exchange.model.enums import TimeInForce
@@ -45,9 +45,9 @@ class Probe:
         endpoints: str,
         member: str,
         symbol: str,
-        history: History,
+        history: ClientHistory,
         *,
-        access: Access = OPEN,
+        access: ClientAccess = OPEN,
     ) -> None:
         self.answers: list[Answer] = []
         self.member = member
@@ -83,7 +83,7 @@ class Probe:
     async def _probe(self, client: AsyncClient) -> None:
         while not self._stopping:
             self._number += 1
-            key = Key(self.member, f"{self.member}-{self._number}")
+            key = CommandKey(self.member, f"{self.member}-{self._number}")
             order = new_order(
                 self._symbol, "buy", 1, "0.01", cl_ord_id=key.cl_ord_id, tif=TimeInForce.IOC
             )

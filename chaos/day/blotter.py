@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from operator import attrgetter
 from typing import NamedTuple
 
-from chaos.day.comparison import Row
+from chaos.day.comparison import TradeSide
 from exchange.model.store.shards import shard_number
 
 DAY_NS = 86_400 * 10**9
@@ -35,13 +35,13 @@ class Blotter:
 
     def __init__(self) -> None:
         self.orders: dict[str, int] = {}
-        self.voided_fills: list[Row] = []
+        self.voided_fills: list[TradeSide] = []
         self.voided_orders: set[int] = set()
-        self._fills: list[tuple[Row, int]] = []
-        self._ended: set[tuple[Row, int]] = set()
+        self._fills: list[tuple[TradeSide, int]] = []
+        self._ended: set[tuple[TradeSide, int]] = set()
 
     @property
-    def fills(self) -> list[Row]:
+    def fills(self) -> list[TradeSide]:
         """As reported, with busts and corrections."""
         return [row for row, _ in self._fills]
 
@@ -50,11 +50,11 @@ class Blotter:
         """How many `fills` there are."""
         return len(self._fills)
 
-    def add(self, row: Row, mark: int) -> None:
+    def add(self, row: TradeSide, mark: int) -> None:
         """Note a fill with its sequence number or time, whichever the protocol has."""
         self._fills.append((row, mark))
 
-    def void_fills(self, is_void: Callable[[Row, int], bool]) -> None:
+    def void_fills(self, is_void: Callable[[TradeSide, int], bool]) -> None:
         """Discard fills, busts and corrections by their row and mark."""
         self.voided_fills += [row for row, mark in self._fills if is_void(row, mark)]
         self._fills = [one for one in self._fills if not is_void(*one)]

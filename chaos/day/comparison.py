@@ -13,7 +13,7 @@ SHOWN = 5
 """Differences that are spelled out for one source."""
 
 
-class Row(NamedTuple):
+class TradeSide(NamedTuple):
     """One side of a trade, bust or correction. A public source names no side or member."""
 
     kind: str
@@ -30,7 +30,7 @@ class Row(NamedTuple):
         return f"{kind}{party}{self.qty} at {self.price.normalize():f}"
 
 
-class Source(NamedTuple):
+class TradeSource(NamedTuple):
     """The trades that one interface reported in the simulated trading day, oldest first.
 
     Attributes:
@@ -38,13 +38,13 @@ class Source(NamedTuple):
     """
 
     name: str
-    rows: Sequence[Row]
+    rows: Sequence[TradeSide]
     members: Sequence[str] = ()
 
 
-def standing(rows: Iterable[Row]) -> list[Row]:
+def standing(rows: Iterable[TradeSide]) -> list[TradeSide]:
     """The trades after busts and corrections. Duplicates and amendments of nothing stay visible."""
-    found: defaultdict[tuple[str, int, str], list[Row]] = defaultdict(list)
+    found: defaultdict[tuple[str, int, str], list[TradeSide]] = defaultdict(list)
     for row in rows:
         same = found[row.symbol, row.trade_id, row.side]
         if row.kind == TRADE or len(same) != 1 or same[0].kind != TRADE:
@@ -58,7 +58,7 @@ def standing(rows: Iterable[Row]) -> list[Row]:
     return [row for same in found.values() for row in same]
 
 
-def differences(log: Sequence[Row], source: Source) -> list[str]:
+def differences(log: Sequence[TradeSide], source: TradeSource) -> list[str]:
     """One line for each trade on which the source differs from the log, which has both sides."""
     if source.members:
         due = [row for row in log if row.member in source.members]
@@ -84,12 +84,12 @@ def differences(log: Sequence[Row], source: Source) -> list[str]:
     return lines[:SHOWN] + [f"{source.name}: {more} more trades differ"] * (more > 0)
 
 
-def _by_trade(rows: Iterable[Row]) -> dict[tuple[str, int], Counter[Row]]:
-    found: defaultdict[tuple[str, int], Counter[Row]] = defaultdict(Counter)
+def _by_trade(rows: Iterable[TradeSide]) -> dict[tuple[str, int], Counter[TradeSide]]:
+    found: defaultdict[tuple[str, int], Counter[TradeSide]] = defaultdict(Counter)
     for row in standing(rows):
         found[row.symbol, row.trade_id][row] += 1
     return found
 
 
-def _text(rows: Counter[Row]) -> str:
+def _text(rows: Counter[TradeSide]) -> str:
     return " and ".join(map(str, rows.elements())) or "nothing"

@@ -15,11 +15,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 from chaos.day import records, runbooks
-from chaos.day.comparison import BUST, CORRECTION, TRADE, Row, Source
+from chaos.day.comparison import BUST, CORRECTION, TRADE, TradeSide, TradeSource
 from chaos.day.traders import Trader
 from chaos.day.venue import Shard, Venue
 from chaos.day.waiting import answer, until
-from chaos.faults.fault import Broken
+from chaos.faults.fault import ExpectationFailed
 
 DRILL_CURRENCY, DRILL_CASH = "EUR", Decimal(100_000)
 """Of each member on each shard. Nothing trades in it, so its balances show the transfers alone."""
@@ -27,14 +27,14 @@ DRILL_CURRENCY, DRILL_CASH = "EUR", Decimal(100_000)
 STRIKE_S = 0.5
 
 
-class Loss(NamedTuple):
+class ExpectedLoss(NamedTuple):
     """The fills and order ids that a simulated disaster must have taken from the order store."""
 
-    fills: set[Row]
+    fills: set[TradeSide]
     orders: set[int]
 
 
-class Market(ABC):
+class DrillMarket(ABC):
     """The interface of the simulated trading day that its disaster drills need."""
 
     venue: Venue
@@ -49,7 +49,7 @@ class Market(ABC):
         """Make every member trade in every symbol."""
 
     @abstractmethod
-    async def amend(self, bust: Row, correct: Row) -> None:
+    async def amend(self, bust: TradeSide, correct: TradeSide) -> None:
         """Bust one trade and correct another."""
 
     @abstractmethod
@@ -61,7 +61,7 @@ class Market(ABC):
         """End the reopening auction, and wait until every member trades again."""
 
     @abstractmethod
-    async def read_sources(self) -> list[Source]:
+    async def read_sources(self) -> list[TradeSource]:
         """What each interface says now."""
 
     @abstractmethod
@@ -80,9 +80,9 @@ class Disasters:
         cash: the DRILL_CURRENCY that is due, by member and shard name.
     """
 
-    def __init__(self, market: Market, directory: Path, chance: random.Random) -> None:
-        self.losses: dict[str, Loss] = {}
-        self.listed = Loss(set(), set())
+    def __init__(self, market: DrillMarket, directory: Path, chance: random.Random) -> None:
+        self.losses: dict[str, ExpectedLoss] = {}
+        self.listed = ExpectedLoss(set(), set())
         self._market, self._venue = market, market.venue
         self._directory, self._chance = directory, chance
         self.cash = {
@@ -122,7 +122,7 @@ class Disasters:
         await self._market.reopen()
         for shard in venue.shards:
             if (primary := await shard.wait_whole()).name != "n1":
-                raise Broken(f"{primary.name} leads {shard.name} after the fail-back")
+                raise ExpectationFailed(f"{primary.name} leads {shard.name} after the fail-back")
 
     async def restore(self, amendable: set[str]) -> None:
         """Back up while funds move, trade, kill every process and delete every file."""
@@ -160,7 +160,7 @@ class Disasters:
             if found[key] != due
         ]
 
-    def survivors(self, fills: Sequence[Row], orders: set[int]) -> list[str]:
+    def survivors(self, fills: Sequence[TradeSide], orders: set[int]) -> list[str]:
         """What is in the final log although it was to be lost, or is listed as lost."""
         return [
             f"the log has {one!r}, which is {name}"
@@ -201,19 +201,21 @@ class Disasters:
         await market.amend(*(old[trade_id] for trade_id in sorted(old)[:2]))
         await market.cross(name)
         after = await answer("the order store answers", self._stored)
-        self.losses[name] = loss = Loss(after.fills - before.fills, after.orders - before.orders)
+        self.losses[name] = loss = ExpectedLoss(
+            after.fills - before.fills, after.orders - before.orders
+        )
         if {row.kind for row in loss.fills} != {TRADE, BUST, CORRECTION}:
-            raise Broken(f"the {name} has too little to lose: {loss}")
+            raise ExpectationFailed(f"the {name} has too little to lose: {loss}")
 
         async def unread() -> list[str]:
             return [one.name for one in await market.read_sources() if _lacks(one, loss)]
 
         await until("everyone has read what will be lost", unread)
 
-    async def _stored(self) -> Loss:
+    async def _stored(self) -> ExpectedLoss:
         operator, members = self._venue.operator, list(self._market.traders)
         orders = await records.stored_orders(operator, members)
-        return Loss(set(await records.stored_fills(operator, members)), set(orders))
+        return ExpectedLoss(set(await records.stored_fills(operator, members)), set(orders))
 
     async def _recover(self, name: str) -> None:
         market, loss = self._market, self.losses[name]
@@ -229,17 +231,17 @@ class Disasters:
         trades = {row.trade_id for row in loss.fills if row.kind == TRADE}
         market.tell(f"the {name} lost at least {len(loss.orders)} orders and {len(trades)} trades")
 
-    async def _check_lists(self, loss: Loss) -> None:
+    async def _check_lists(self, loss: ExpectedLoss) -> None:
         """The stores that survived must name the loss: to each member, and in the audit trail."""
         for trader in self._market.traders.values():
             lost = await answer("the order store answers", trader.lost_activity)
             self.listed.fills.update(lost.fills)
             self.listed.orders.update(lost.orders)
         if unlisted := [*(loss.fills - self.listed.fills), *(loss.orders - self.listed.orders)]:
-            raise Broken(f"the lists of lost activity lack {unlisted}")
+            raise ExpectationFailed(f"the lists of lost activity lack {unlisted}")
 
         async def unmarked() -> list[str]:
-            marked = set[Row]()
+            marked = set[TradeSide]()
             for shard in self._venue.shards:
                 marked.update(await records.audit_rows(shard.operator, lost=True))
             return list(map(repr, loss.fills - marked))
@@ -247,12 +249,12 @@ class Disasters:
         await until("the audit trail marks the lost trades", unmarked)
 
 
-def _lacks(source: Source, loss: Loss) -> bool:
+def _lacks(source: TradeSource, loss: ExpectedLoss) -> bool:
     due = (x for x in loss.fills if not source.members or x.member in source.members)
     return bool({x.trade_id for x in due if x.kind == TRADE} - {x.trade_id for x in source.rows})
 
 
-def _not_voided(traders: Mapping[str, Trader], loss: Loss) -> list[str]:
+def _not_voided(traders: Mapping[str, Trader], loss: ExpectedLoss) -> list[str]:
     voided = {
         (row.kind, row.trade_id, row.member)
         for one in traders.values()

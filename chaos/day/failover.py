@@ -21,7 +21,7 @@ from chaos.day.ouch_trader import OuchTrader
 from chaos.day.traders import MID, Order, RestTrader, Trader
 from chaos.day.venue import Venue
 from chaos.day.waiting import PATIENCE_S, step, until
-from chaos.faults.fault import Broken
+from chaos.faults.fault import ExpectationFailed
 from chaos.rig.network import CLIENTS, RelayNetwork
 from chaos.rig.process import NodeDied
 from chaos.runs.report import FailoverSummary
@@ -75,7 +75,7 @@ class _Run:
                     await self._compare()
                     for task in listening:
                         task.cancel()
-            except* (Broken, NodeDied, ClientError) as failures:
+            except* (ExpectationFailed, NodeDied, ClientError) as failures:
                 self._summary.violations += [Violation("I12", str(x)) for x in failures.exceptions]
         self._summary.seconds = time.monotonic() - began
         return self._summary
@@ -120,7 +120,7 @@ class _Run:
             order = Order(f"{name}{number}", SYMBOL, BUY, 1, MID, is_ioc=True)
             await trader.submit(order)
             if order.cl_ord_id not in trader.blotter.orders:
-                raise Broken(f"order {order.cl_ord_id} was rejected")
+                raise ExpectationFailed(f"order {order.cl_ord_id} was rejected")
             while trader.blotter.fill_count <= number:  # noqa: ASYNC110 - a blotter has no event
                 await asyncio.sleep(PACE_S / 5)
             filled_at.append(time.monotonic())

@@ -10,17 +10,17 @@ from contextlib import closing, suppress
 from decimal import Decimal
 
 from chaos.day.blotter import Blotter, Fork
-from chaos.day.comparison import BUST, BUY, CORRECTION, SELL, TRADE, Row
+from chaos.day.comparison import BUST, BUY, CORRECTION, SELL, TRADE, TradeSide
 from chaos.day.traders import Order, Trader
 from chaos.day.venue import Venue
 from chaos.day.waiting import RETRY_S
-from chaos.faults.fault import Broken
+from chaos.faults.fault import ExpectationFailed
 from exchange.api.v1.access_service_pb2 import CreateApiKeyResponse
 from exchange.model.store.shards import id_base, shard_number
-from exchange.protocols.fix.codec import FIX44, Field, Message, fields, timestamp, timestamp_ns
+from exchange.protocols.fix.codec import FIX44, Field, FixMessage, fields, timestamp, timestamp_ns
 from exchange.protocols.fix.initiator import connect
 from exchange.protocols.fix.journal import MemoryJournal
-from exchange.protocols.fix.session import Session, SessionId, State
+from exchange.protocols.fix.session import FixSession, FixSessionState, SessionId
 
 KINDS = {"F": TRADE, "H": BUST, "G": CORRECTION}
 SIDES = {BUY: "1", SELL: "2"}
@@ -44,9 +44,9 @@ class FixClient:
         self._identity = SessionId(FIX44, name, "LOCKSTEP")
         self._logon = (553, key.key), (554, key.secret), *extra
         self._journal = MemoryJournal()
-        self._session = Session(self._identity, self._journal, time.time)
+        self._session = FixSession(self._identity, self._journal, time.time)
         self._answered: defaultdict[str, asyncio.Event] = defaultdict(asyncio.Event)
-        self._inbox: asyncio.Queue[Message] = asyncio.Queue()
+        self._inbox: asyncio.Queue[FixMessage] = asyncio.Queue()
         self._before_reset: set[str] = set()
         self._exec_ids: set[str] = set()
 
@@ -59,7 +59,7 @@ class FixClient:
 
     async def ask(self, kind: str, cl_ord_id: str, *body: Field) -> None:
         """Send a request, and wait for the first report with its ClOrdID."""
-        while self._session.state is not State.ACTIVE:  # noqa: ASYNC110 - changes before any event
+        while self._session.state is not FixSessionState.ACTIVE:  # noqa: ASYNC110 - changes before any event
             await asyncio.sleep(RETRY_S)
         self._session.send(kind, fields((11, cl_ord_id), *body, (60, timestamp(time.time()))))
         await self._answered[cl_ord_id].wait()
@@ -68,7 +68,7 @@ class FixClient:
         host, port = self._address.split(":")
         must_reset = False
         while True:
-            self._session = session = Session(self._identity, self._journal, time.time)
+            self._session = session = FixSession(self._identity, self._journal, time.time)
             with suppress(OSError):  # the gateway is down; a failed attempt uses a sequence number
                 session.on_message = self._inbox.put_nowait
                 session.logon(*self._logon, reset=must_reset)
@@ -86,12 +86,12 @@ class FixClient:
         for answered in self._answered.values():
             answered.set()
 
-    def _take(self, message: Message) -> None:
+    def _take(self, message: FixMessage) -> None:
         if message.get(148) == "History forked" and (fork := FORK_TEXT.search(message[58])):
             self._rewind(timestamp_ns(fork[1]) or 0, *map(int, fork.groups()[1:]))
             return
         if message[35] not in {"8", "9"}:
-            raise Broken(f"FIX session {self._identity.local} got {message.raw!r}")
+            raise ExpectationFailed(f"FIX session {self._identity.local} got {message.raw!r}")
         self._answered[message[11]].set()
         if message[35] == "9" or message[17] in self._before_reset:
             return
@@ -101,7 +101,7 @@ class FixClient:
         if kind := KINDS.get(message[150]):
             terms = int(message[527]), Decimal(message[32]), Decimal(message[31])
             side = BUY if message[54] == SIDES[BUY] else SELL
-            row = Row(kind, message[55], *terms, side, message[1])
+            row = TradeSide(kind, message[55], *terms, side, message[1])
             self.blotter.add(row, timestamp_ns(message[60]) or 0)
 
     def _rewind(self, time_ns: int, first_seq: int, last_order_id: int, last_trade_id: int) -> None:

@@ -8,7 +8,7 @@ from collections import defaultdict
 from contextlib import closing, suppress
 from decimal import Decimal
 
-from chaos.day.comparison import BUST, BUY, CORRECTION, TRADE, Row
+from chaos.day.comparison import BUST, BUY, CORRECTION, TRADE, TradeSide
 from chaos.day.traders import Order, Trader
 from chaos.day.venue import Shard, Venue
 from chaos.day.waiting import RETRY_S
@@ -87,8 +87,8 @@ class OuchTrader(Trader):
             with suppress(OSError):  # also TimeoutError: try the other node
                 reader, writer = await asyncio.open_connection(*address.split(":"))
                 with closing(writer):
-                    writer.write(soup.Login(*credentials, session, sequence).encode())
-                    framer = soup.Framer()
+                    writer.write(soup.SoupLogin(*credentials, session, sequence).encode())
+                    framer = soup.SoupFramer()
                     while data := await _read(reader, self.silence_s):
                         for kind, payload in framer.feed(data):
                             if kind == soup.LOGIN_ACCEPTED:
@@ -124,10 +124,10 @@ class OuchTrader(Trader):
         elif kind in KINDS:
             qty, price, _, match, *_ = rest
             terms = Decimal(qty), Decimal(price) / PRICE_UNITS
-            self.blotter.add(Row(KINDS[kind], order.symbol, match, *terms, *party), time_ns)
+            self.blotter.add(TradeSide(KINDS[kind], order.symbol, match, *terms, *party), time_ns)
         elif kind == b"B":
             terms = Decimal(0), Decimal(0)
-            self.blotter.add(Row(BUST, order.symbol, rest[0], *terms, *party), time_ns)
+            self.blotter.add(TradeSide(BUST, order.symbol, rest[0], *terms, *party), time_ns)
         self._answered[order.cl_ord_id].set()
 
 

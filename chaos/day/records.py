@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from chaos.day.blotter import Blotter
-from chaos.day.comparison import BUST, BUY, CORRECTION, SELL, TRADE, Row
+from chaos.day.comparison import BUST, BUY, CORRECTION, SELL, TRADE, TradeSide
 from chaos.day.venue import Shard
 from chaos.day.waiting import RETRY_S
 from exchange.api.v1 import audit_service_pb2 as audit
@@ -30,7 +30,7 @@ from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.protocols.itch import decode
 from exchange.services.audit.heads import KeyList
 from exchange.services.audit.proofs import verify_trail
-from exchange.services.history.sql import Selection, database
+from exchange.services.history.sql import ViewFilter, database
 from exchange.services.itch.receiver import FeedLost, Line, Receiver
 from exchange.services.runtime.history.files import ServedFiles, history_api
 from exchange.services.runtime.lookups import member_name
@@ -55,7 +55,7 @@ class LogTrades:
     """
 
     def __init__(self) -> None:
-        self.rows: list[Row] = []
+        self.rows: list[TradeSide] = []
         self.accepted: Counter[tuple[str, str]] = Counter()
         self.order_ids: set[int] = set()
         self.moved: Counter[str] = Counter()
@@ -81,7 +81,7 @@ class LogTrades:
                 terms = event.trade_id, Decimal(event.qty), decimal_price(event.price)
                 for side, order in (BUY, event.buy), (SELL, event.sell):
                     member = member_name(directory, order.member_id)
-                    self.rows.append(Row(kind, symbol, *terms, side, member))
+                    self.rows.append(TradeSide(kind, symbol, *terms, side, member))
 
     def _terms(self, order: OrderState, open_qty: int) -> str:
         name = f"{member_name(self._directory, order.member_id)} {order.cl_ord_id}"
@@ -132,48 +132,48 @@ class ItchTape:
             symbol = self._symbols[message["locate"]]
             price = self._prices[message["reference"]] if kind == "E" else message.get("price", 0)
             terms = Decimal(message.get("shares", 0)), Decimal(price) / ITCH_PRICE_UNITS
-            row = Row(BUST if kind == "B" else TRADE, symbol, message["match"], *terms)
+            row = TradeSide(BUST if kind == "B" else TRADE, symbol, message["match"], *terms)
             self.blotter.add(row, message["time_ns"])
             if kind == "Q":
                 self.crosses.add((symbol, message["cross"]))
 
 
-async def history_rows(operator: AsyncClient) -> list[Row]:
+async def history_rows(operator: AsyncClient) -> list[TradeSide]:
     """The `trades` view of one shard's Parquet files, as `exctl history query` reads it."""
     loop, sql = asyncio.get_running_loop(), "SELECT symbol, trade_id, qty, price FROM trades"
 
     def call(request: Coroutine[Any, Any, Any]) -> Any:
         return asyncio.run_coroutine_threadsafe(request, loop).result()
 
-    def query(files: ServedFiles) -> list[Row]:
-        with database(files, sql, Selection()) as db:
-            return [Row(TRADE, *row) for row in db.execute(sql).fetchall()]
+    def query(files: ServedFiles) -> list[TradeSide]:
+        with database(files, sql, ViewFilter()) as db:
+            return [TradeSide(TRADE, *row) for row in db.execute(sql).fetchall()]
 
     return await asyncio.to_thread(query, ServedFiles(await history_api(operator), call))
 
 
-async def clearing_rows(operator: AsyncClient) -> list[Row]:
+async def clearing_rows(operator: AsyncClient) -> list[TradeSide]:
     """The confirmations that stand."""
     return [
-        Row(TRADE, x.symbol, x.trade_id, Decimal(x.qty), Decimal(x.price), x.side, x.member)
+        TradeSide(TRADE, x.symbol, x.trade_id, Decimal(x.qty), Decimal(x.price), x.side, x.member)
         for x in await Clearing(operator).rows("ListClearedTrades")
         if x.status != "busted"
     ]
 
 
-def report_row(report: ExecutionReport) -> Row:
+def report_row(report: ExecutionReport) -> TradeSide:
     """A fill, bust or correction as gRPC reports it."""
     kind, side = REPORT_KINDS[ExecType(report.exec_type)], Side(report.side).name.lower()
     terms = report.trade_id, Decimal(report.last_qty), decimal_price(report.last_px)
-    return Row(kind, report.symbol, *terms, side, report.account)
+    return TradeSide(kind, report.symbol, *terms, side, report.account)
 
 
-def stored_row(fill: FillRecord) -> Row:
+def stored_row(fill: FillRecord) -> TradeSide:
     """A fill, bust or correction as the order store has it."""
     return report_row(fill.report)._replace(member=fill.member)
 
 
-async def stored_fills(operator: AsyncClient, members: Sequence[str]) -> list[Row]:
+async def stored_fills(operator: AsyncClient, members: Sequence[str]) -> list[TradeSide]:
     """The order store's fills, oldest first."""
     lists = [await operator.fills(member=member, oldest_first=True) for member in members]
     return [stored_row(fill) for fills in lists for fill in fills]
@@ -202,14 +202,14 @@ async def cash(shards: Sequence[Shard], currency: str) -> defaultdict[tuple[str,
     return found
 
 
-async def audit_rows(operator: AsyncClient, *, lost: bool = False) -> list[Row]:
+async def audit_rows(operator: AsyncClient, *, lost: bool = False) -> list[TradeSide]:
     """The trade records of one shard's trail: those that a search shows, or only the lost ones."""
-    rows: list[Row] = []
+    rows: list[TradeSide] = []
     request = audit.SearchAuditTrailRequest(kinds=AUDIT_KINDS, include_lost=lost)
     for x in await operator.rows(request):
         if x.lost or not lost:
             terms = x.trade_id, Decimal(x.qty), Decimal(x.price)
-            rows.append(Row(AUDIT_KINDS[x.kind], x.symbol, *terms, x.side.lower(), x.member))
+            rows.append(TradeSide(AUDIT_KINDS[x.kind], x.symbol, *terms, x.side.lower(), x.member))
     return rows
 
 

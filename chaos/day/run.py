@@ -14,18 +14,27 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from decimal import Decimal
 from pathlib import Path
 
-from chaos.checks.checker import Checker, Violation
+from chaos.checks.checker import HistoryChecker, Violation
 from chaos.checks.journal_reader import entries_of
 from chaos.day import records
-from chaos.day.comparison import BUY, SELL, SHOWN, TRADE, Row, Source, differences, standing
-from chaos.day.disasters import DRILL_CASH, DRILL_CURRENCY, Disasters, Market
+from chaos.day.comparison import (
+    BUY,
+    SELL,
+    SHOWN,
+    TRADE,
+    TradeSide,
+    TradeSource,
+    differences,
+    standing,
+)
+from chaos.day.disasters import DRILL_CASH, DRILL_CURRENCY, Disasters, DrillMarket
 from chaos.day.faults import SERVICE_FAULTS, Round, draw
 from chaos.day.fix_clients import DROP_COPY, FixClient, FixTrader
 from chaos.day.ouch_trader import OuchTrader
 from chaos.day.traders import MID, GrpcTrader, Order, RestTrader, Trader
 from chaos.day.venue import Shard, Venue
 from chaos.day.waiting import LOOK_S, PATIENCE_S, answer, obstacles, step, until
-from chaos.faults.fault import Bent, Broken
+from chaos.faults.fault import ExpectationFailed, FaultContext
 from chaos.rig.access import OPEN
 from chaos.rig.process import NodeDied
 from chaos.runs.report import DaySummary
@@ -55,7 +64,7 @@ INTERRUPT_S = 0.2
 INVARIANT = "I15"
 
 
-class Day(Market):
+class TradingDayRun(DrillMarket):
     """One simulated trading day under faults, from opening auction to reconciliation.
 
     Attributes:
@@ -65,8 +74,8 @@ class Day(Market):
 
     def __init__(self, directory: Path, summary: DaySummary, tell: Callable[[str], None]) -> None:
         self.summary = summary
-        self.log: list[Row] = []
-        self.sources: list[Source] = []
+        self.log: list[TradeSide] = []
+        self.sources: list[TradeSource] = []
         self._directory, self._began = directory, time.monotonic()
         self._output = tell
         self._chance = random.Random(summary.seed)
@@ -92,7 +101,7 @@ class Day(Market):
                     await self._compare()
                     for task in listening:
                         task.cancel()
-            except* (Broken, NodeDied, ClientError, ExchangeError) as failures:
+            except* (ExpectationFailed, NodeDied, ClientError, ExchangeError) as failures:
                 self.summary.violations += [Violation("I12", x) for x in _texts(failures)]
         self.summary.seconds = time.monotonic() - self._began
         return self.summary
@@ -166,14 +175,14 @@ class Day(Market):
             await self.venue.operator.set_phase(symbol, phase)
 
     async def cross(self, name: str) -> None:
-        """As `Market`, whatever the timing."""
+        """As `DrillMarket`, whatever the timing."""
         async with step("the crossing orders are answered"):
             for symbol in self.venue.symbols:
                 for number, trader in enumerate(self.traders.values()):
                     side, price = (SELL, MID - 1) if number % 2 else (BUY, MID + 1)
                     await trader.submit(Order(f"{symbol}-{name}", symbol, side, 50, price))
 
-    async def amend(self, bust: Row, correct: Row) -> None:
+    async def amend(self, bust: TradeSide, correct: TradeSide) -> None:
         operator = self.venue.operator
         await operator.bust_trade(bust.trade_id, "drill")
         await operator.correct_trade(correct.trade_id, "drill", price=correct.price + 2, qty=1)
@@ -191,7 +200,7 @@ class Day(Market):
         await self._recovered()
 
     async def reconcile(self) -> None:
-        """As `Market`. ITCH does not say where the log forked, so its reader asks a member."""
+        """As `DrillMarket`. ITCH does not say where the log forked, so its reader asks a member."""
         self._forks += 1
 
         async def in_old_session() -> list[str]:
@@ -237,7 +246,9 @@ class Day(Market):
         SERVICE_FAULTS[faults.service_fault](venue, shard)
         await self._progress(direct)
         view = await shard.cluster.wait_whole(PATIENCE_S)
-        bent = Bent(shard.cluster, view, self._chance, self.traders["grpc"].answers.total, int)
+        bent = FaultContext(
+            shard.cluster, view, self._chance, self.traders["grpc"].answers.total, int
+        )
         async with asyncio.TaskGroup() as group:
             if others := [one for one in venue.shards if one is not shard]:
                 ends = self._chance.sample([shard, self._chance.choice(others)], 2)
@@ -367,7 +378,7 @@ class Day(Market):
     async def _replay(self, shard: Shard) -> records.LogTrades:
         """Replay a shard's log with the Python engine, and check each node's digest against it."""
         trades = records.LogTrades()
-        checker = Checker(on_batch=trades.on_batch)
+        checker = HistoryChecker(on_batch=trades.on_batch)
         await shard.wait_whole()
         digests, nodes = [await shard.operator.digest()], shard.log_nodes
         for node in nodes:
@@ -381,18 +392,20 @@ class Day(Market):
         self.summary.violations += checker.violations
         return trades
 
-    async def read_sources(self) -> list[Source]:
+    async def read_sources(self) -> list[TradeSource]:
         operators, everyone = [shard.operator for shard in self.venue.shards], list(TRADERS)
         copied = [row for one in self._copies.values() for row in one.blotter.fills]
         stored = await records.stored_fills(self.venue.operator, everyone)
         return [
             *[source for trader in self.traders.values() for source in await trader.sources()],
-            Source("drop copy", copied, everyone),
-            Source("ITCH", [row for tape in self._tapes for row in tape.blotter.fills]),
-            Source("order store", stored, everyone),
-            Source("history", [x for one in operators for x in await records.history_rows(one)]),
-            Source("clearing", await records.clearing_rows(self.venue.operator), everyone),
-            Source(
+            TradeSource("drop copy", copied, everyone),
+            TradeSource("ITCH", [row for tape in self._tapes for row in tape.blotter.fills]),
+            TradeSource("order store", stored, everyone),
+            TradeSource(
+                "history", [x for one in operators for x in await records.history_rows(one)]
+            ),
+            TradeSource("clearing", await records.clearing_rows(self.venue.operator), everyone),
+            TradeSource(
                 "audit", [x for one in operators for x in await records.audit_rows(one)], everyone
             ),
         ]
@@ -445,7 +458,7 @@ class Day(Market):
         return found + [f"clearing differs from the engine: {one}" for one in breaks]
 
 
-async def _fails_over(bent: Bent) -> bool:
+async def _fails_over(bent: FaultContext) -> bool:
     """Wait for the new primary. There is none if a slow standby had just fallen out of sync."""
     async with step("another node leads"):
         while True:
@@ -466,5 +479,5 @@ def _texts(error: BaseException) -> list[str]:
 def run(
     directory: Path, *, seed: int, shards: int, rounds: int, tell: Callable[[str], None]
 ) -> DaySummary:
-    """One day in `directory`; see `Day`."""
-    return asyncio.run(Day(directory, DaySummary(seed, shards), tell).run(rounds))
+    """One day in `directory`; see `TradingDayRun`."""
+    return asyncio.run(TradingDayRun(directory, DaySummary(seed, shards), tell).run(rounds))

@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from chaos.day.waiting import PATIENCE_S, step
-from chaos.faults.fault import Broken
+from chaos.faults.fault import ExpectationFailed
 from chaos.rig.access import OPERATOR
-from cli.local.detached import environment
+from cli.local.up.detached import environment
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 BACK_UP = "venue/backup.md", "Backing up"
@@ -26,16 +26,18 @@ def commands(runbook: tuple[str, str], **places: Path) -> list[list[str]]:
     """The first `sh` block of a section, with a path for each placeholder. Raises Broken."""
     page, heading = DOCS / runbook[0], runbook[1]
     if not page.is_file():
-        raise Broken(f"{page} is missing; run the day from a checkout, which has the runbooks")
+        raise ExpectationFailed(
+            f"{page} is missing; run the day from a checkout, which has the runbooks"
+        )
     section = page.read_text("utf-8").partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
     block = re.search(r"^```sh\n(.+?)^```", section, re.MULTILINE | re.DOTALL)
     if block is None:
-        raise Broken(f"{page} has no sh block under the heading {heading!r}")
+        raise ExpectationFailed(f"{page} has no sh block under the heading {heading!r}")
     lines = [words for line in block[1].splitlines() if (words := shlex.split(line, comments=True))]
     for words in lines:
         unknown = [word for word in words if word.isupper() and word not in places]
         if unknown or words[0] not in {"exctl", "exchange"}:
-            raise Broken(f"the day cannot run `{shlex.join(words)}` of {page}")
+            raise ExpectationFailed(f"the day cannot run `{shlex.join(words)}` of {page}")
     return [[str(places.get(word, word)) for word in words] for words in lines]
 
 
@@ -68,4 +70,4 @@ async def execute(words: Sequence[str], endpoints: str, directory: Path) -> None
                 await process.wait()
         if status:
             log.seek(start)
-            raise Broken(f"`{shlex.join(words)}` exited with {status}:\n{log.read()}")
+            raise ExpectationFailed(f"`{shlex.join(words)}` exited with {status}:\n{log.read()}")

@@ -21,10 +21,10 @@ import aiohttp
 
 from chaos.day import records
 from chaos.day.blotter import Blotter, Fork
-from chaos.day.comparison import BUST, BUY, CORRECTION, SELL, TRADE, Row, Source
+from chaos.day.comparison import BUST, BUY, CORRECTION, SELL, TRADE, TradeSide, TradeSource
 from chaos.day.venue import Venue
 from chaos.day.waiting import RETRY_S
-from chaos.faults.fault import Broken
+from chaos.faults.fault import ExpectationFailed
 from exchange.api.v1.access_service_pb2 import CreateApiKeyResponse
 from exchange.api.v1.order_history_service_pb2 import ListLostActivityRequest
 from exchange.client import AsyncClient, ClientError, HistoryDivergedError
@@ -56,7 +56,7 @@ class Order(NamedTuple):
 class Lost(NamedTuple):
     """A member's list of lost activity: fills, the ids of orders, and the forks."""
 
-    fills: list[Row]
+    fills: list[TradeSide]
     orders: list[int]
     forks: list[Fork]
 
@@ -94,9 +94,9 @@ class Trader(ABC):
     async def cancel(self, order: Order) -> None:
         """Ask to cancel an order, which may be gone."""
 
-    async def sources(self) -> list[Source]:
+    async def sources(self) -> list[TradeSource]:
         """What this trader knows of its trades."""
-        return [Source(f"{self.member} fills", self.blotter.fills, [self.member])]
+        return [TradeSource(f"{self.member} fills", self.blotter.fills, [self.member])]
 
     async def lost_activity(self) -> Lost:
         """Over gRPC, unless the protocol has its own list."""
@@ -251,9 +251,9 @@ class RestTrader(Trader):
             if status == HTTPStatus.NOT_FOUND:
                 self.not_found.add(order_id)
 
-    async def sources(self) -> list[Source]:
+    async def sources(self) -> list[TradeSource]:
         rows = [self._row(row) for page in await self._pages("/trades") for row in page["trades"]]
-        listed = Source(f"{self.member} trade list", rows[::-1], [self.member])
+        listed = TradeSource(f"{self.member} trade list", rows[::-1], [self.member])
         return [*await super().sources(), listed]
 
     async def lost_activity(self) -> Lost:
@@ -278,10 +278,10 @@ class RestTrader(Trader):
             query["pageToken"] = pages[-1]["nextPageToken"]
         return pages
 
-    def _row(self, fill: dict[str, str]) -> Row:
+    def _row(self, fill: dict[str, str]) -> TradeSide:
         terms = int(fill["tradeId"]), Decimal(fill["quantity"]), Decimal(fill["price"])
         kind, side = self.KINDS[fill["status"]], fill["side"].lower()
-        return Row(kind, fill["symbol"], *terms, side, fill["account"])
+        return TradeSide(kind, fill["symbol"], *terms, side, fill["account"])
 
     async def _ask(self, method: str, path: str, *refusals: int, **options: Any) -> tuple[int, Any]:
         """The status and the answer. Repeats while the outcome is unknown."""
@@ -292,5 +292,7 @@ class RestTrader(Trader):
                     if response.ok or response.status in refusals:
                         return response.status, answer
                     if response.status != HTTPStatus.SERVICE_UNAVAILABLE:
-                        raise Broken(f"{method} {path} {options} got {response.status}: {answer}")
+                        raise ExpectationFailed(
+                            f"{method} {path} {options} got {response.status}: {answer}"
+                        )
             await asyncio.sleep(RETRY_S)

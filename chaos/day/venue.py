@@ -16,7 +16,7 @@ from contextlib import AsyncExitStack, suppress
 from pathlib import Path
 
 from chaos.day.waiting import PATIENCE_S, until
-from chaos.faults.fault import Broken
+from chaos.faults.fault import ExpectationFailed
 from chaos.rig.access import OPERATOR
 from chaos.rig.cluster import Cluster
 from chaos.rig.network import CLIENTS, RelayNetwork
@@ -26,8 +26,8 @@ from cli.local.cluster_files import PKI_DIR, LocalNode, Tables, is_cluster, read
 from cli.local.config_edits import edited
 from cli.local.local_exchange import CONFIG_FILE, is_alive, running, stop
 from cli.local.ports import LOOPBACK, free_ports
-from cli.local.service_process import DATA_DIR
 from cli.local.shard_files import SHARDS_DIR, lay_out_shards, services_root
+from cli.local.up.service_process import DATA_DIR
 from exchange.client import AsyncClient
 from exchange.client.cluster_view import ClusterView
 from exchange.client.messages import NodeStatus
@@ -259,7 +259,7 @@ class Venue:
         if not await self.operator.transfer_to_shard(
             currency, str(amount), member=member, reason="drill", **ends
         ):
-            raise Broken(f"{member}'s funds did not arrive on {target.name}")
+            raise ExpectationFailed(f"{member}'s funds did not arrive on {target.name}")
 
     async def hand_over(self) -> None:
         """Stop the services, and put their stores and all settings where `exchange up` looks."""

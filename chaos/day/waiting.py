@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from typing import TypeVar
 
-from chaos.faults.fault import Broken
+from chaos.faults.fault import ExpectationFailed
 from exchange.client import OutcomeUnknownError, UnavailableError
 
 PATIENCE_S = 180.0
@@ -33,7 +33,7 @@ async def obstacles(look: Obstacles) -> list[str]:
 async def until(what: str, look: Obstacles) -> None:
     """As `obstacles`, but raises Broken."""
     if found := await obstacles(look):
-        raise Broken(f"waited {PATIENCE_S:g} s until {what}: {'; '.join(found)}")
+        raise ExpectationFailed(f"waited {PATIENCE_S:g} s until {what}: {'; '.join(found)}")
 
 
 async def answer(what: str, ask: Callable[[], Awaitable[T]]) -> T:
@@ -55,4 +55,4 @@ async def step(what: str) -> AsyncIterator[None]:
         async with asyncio.timeout(PATIENCE_S):
             yield
     except TimeoutError as error:
-        raise Broken(f"waited {PATIENCE_S:g} s until {what}") from error
+        raise ExpectationFailed(f"waited {PATIENCE_S:g} s until {what}") from error

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from chaos.faults.clock_faults import CLOCKS
 from chaos.faults.copy_faults import COPY_LOSSES
 from chaos.faults.disk_faults import DISKS
-from chaos.faults.fault import NETWORK, Bent, Fault, Step, nothing, restart
+from chaos.faults.fault import NETWORK, Fault, FaultContext, Step, nothing, restart
 from chaos.faults.namespace_faults import IN_NAMESPACES
 from chaos.faults.retention_faults import OUTPACED
 from chaos.faults.twin_faults import TWINS
@@ -23,25 +23,25 @@ LEASE_OVER_S, SERVED_S = 1.5, 10.0
 CLOCK_S = 3600.0
 
 
-async def _kill(bent: Bent, *names: str) -> None:
+async def _kill(bent: FaultContext, *names: str) -> None:
     # One after the other, each within a fraction of a millisecond; waiting for their ends later
     # would let the first be seen dead before the last is.
     for name in names:
         bent.cluster.processes[name].kill()
 
 
-def _killing(which: Callable[[Bent], str]) -> Step:
-    async def inject(bent: Bent) -> None:
+def _killing(which: Callable[[FaultContext], str]) -> Step:
+    async def inject(bent: FaultContext) -> None:
         await _kill(bent, which(bent))
 
     return inject
 
 
-async def _kill_all(bent: Bent) -> None:
+async def _kill_all(bent: FaultContext) -> None:
     await _kill(bent, *bent.cluster.processes)
 
 
-async def _storm(bent: Bent) -> None:
+async def _storm(bent: FaultContext) -> None:
     """Each node, in any order, several times, at moments that may fall into a recovery."""
     names = list(bent.cluster.processes) * 2
     bent.chance.shuffle(names)
@@ -51,10 +51,10 @@ async def _storm(bent: Bent) -> None:
         await asyncio.sleep(bent.chance.uniform(0.05, 0.6))
 
 
-def _wiping(which: Callable[[Bent], str]) -> Step:
+def _wiping(which: Callable[[FaultContext], str]) -> Step:
     """A disk is replaced: the node comes back under its old name with an empty directory."""
 
-    async def inject(bent: Bent) -> None:
+    async def inject(bent: FaultContext) -> None:
         process = bent.cluster.processes[which(bent)]
         process.kill()
         await asyncio.to_thread(shutil.rmtree, process.data_dir)
@@ -62,76 +62,76 @@ def _wiping(which: Callable[[Bent], str]) -> Step:
     return inject
 
 
-async def _pause_primary(bent: Bent) -> None:
+async def _pause_primary(bent: FaultContext) -> None:
     bent.cluster.processes[bent.view.primary].pause()
 
 
-async def _resume_primary(bent: Bent) -> None:
+async def _resume_primary(bent: FaultContext) -> None:
     await asyncio.sleep(bent.chance.uniform(0, PAUSE_S_MAX - PAUSE_S_MIN))
     bent.cluster.processes[bent.view.primary].resume()
 
 
-async def _pause_standby(bent: Bent) -> None:
+async def _pause_standby(bent: FaultContext) -> None:
     bent.cluster.processes[bent.standby].pause()
     await asyncio.sleep(bent.chance.uniform(SHORT_S_MIN, SHORT_S_MAX))
     bent.cluster.processes[bent.standby].resume()
 
 
-def _network(what: Callable[[Bent], None]) -> Step:
-    async def inject(bent: Bent) -> None:
+def _network(what: Callable[[FaultContext], None]) -> Step:
+    async def inject(bent: FaultContext) -> None:
         what(bent)
 
     return inject
 
 
-def _isolate_primary(bent: Bent) -> None:
+def _isolate_primary(bent: FaultContext) -> None:
     bent.network.isolate(bent.view.primary)
 
 
-def _deafen_primary(bent: Bent) -> None:
+def _deafen_primary(bent: FaultContext) -> None:
     bent.network.deafen(bent.view.primary)
 
 
-def _mute_primary(bent: Bent) -> None:
+def _mute_primary(bent: FaultContext) -> None:
     bent.network.mute(bent.view.primary)
 
 
-async def _part_standby(bent: Bent) -> None:
+async def _part_standby(bent: FaultContext) -> None:
     bent.network.isolate(bent.standby)
     await asyncio.sleep(bent.chance.uniform(SHORT_S_MIN, 2 * SHORT_S_MAX))
 
 
-async def _isolate_arbiter(bent: Bent) -> None:
+async def _isolate_arbiter(bent: FaultContext) -> None:
     bent.network.isolate("arbiter")
     await asyncio.sleep(bent.chance.uniform(SHORT_S_MIN, SHORT_S_MAX))
 
 
-async def _part_from_arbiter(bent: Bent) -> None:
+async def _part_from_arbiter(bent: FaultContext) -> None:
     """The primary's link to the arbiter alone: the data nodes hear each other and are content."""
     bent.network.part([bent.view.primary], ["arbiter"])
     await asyncio.sleep(LEASE_OVER_S)
     await bent.answers_within(SERVED_S, "while the primary does not reach the arbiter")
 
 
-async def _part_alone(bent: Bent) -> None:
+async def _part_alone(bent: FaultContext) -> None:
     """Cut the primary from the arbiter while the standby is fenced and cannot take over."""
     async with bent.cluster.operator(TRANSFER_S) as client:
         await client.fence_node(bent.standby, reason="drill")
     await _part_from_arbiter(bent)
 
 
-async def _heal_and_let_in(bent: Bent) -> None:
+async def _heal_and_let_in(bent: FaultContext) -> None:
     bent.network.heal()
     async with bent.cluster.operator(TRANSFER_S) as client:
         await client.unfence_node(bent.standby, reason="drill")
 
 
-async def _part_data_nodes(bent: Bent) -> None:
+async def _part_data_nodes(bent: FaultContext) -> None:
     bent.network.part([bent.view.primary], [bent.standby])
     await asyncio.sleep(bent.chance.uniform(SHORT_S_MIN, 2 * SHORT_S_MAX))
 
 
-async def _flap(bent: Bent) -> None:
+async def _flap(bent: FaultContext) -> None:
     network = bent.network
     for _ in range(5):
         network.isolate(bent.view.primary)
@@ -140,7 +140,7 @@ async def _flap(bent: Bent) -> None:
         await asyncio.sleep(bent.chance.uniform(0.02, 0.3))
 
 
-async def _reconnect_storm(bent: Bent) -> None:
+async def _reconnect_storm(bent: FaultContext) -> None:
     network = bent.network
     pairs = [(a, b) for a in network.names for b in network.names if a < b]
     for _ in range(20):
@@ -148,20 +148,20 @@ async def _reconnect_storm(bent: Bent) -> None:
         await asyncio.sleep(bent.chance.uniform(0.01, 0.1))
 
 
-async def _slow(bent: Bent) -> None:
+async def _slow(bent: FaultContext) -> None:
     bent.network.delay(bent.chance.uniform(5, 40))
     await asyncio.sleep(bent.chance.uniform(1, 2))
 
 
-async def _heal(bent: Bent) -> None:
+async def _heal(bent: FaultContext) -> None:
     bent.network.heal()
 
 
-async def _fill_disk(bent: Bent) -> None:
+async def _fill_disk(bent: FaultContext) -> None:
     bent.cluster.processes[bent.view.primary].fill_disk()
 
 
-async def _end_and_restart(bent: Bent) -> None:
+async def _end_and_restart(bent: FaultContext) -> None:
     process = bent.cluster.processes[bent.view.primary]
     await asyncio.to_thread(process.wait)  # it stopped itself: nothing more can be written
     bent.cluster.start()
@@ -170,7 +170,7 @@ async def _end_and_restart(bent: Bent) -> None:
 def _jump(seconds: float) -> Step:
     """The primary's clock jumps, and soon after the others have to go on from there."""
 
-    async def inject(bent: Bent) -> None:
+    async def inject(bent: FaultContext) -> None:
         process = bent.cluster.processes[bent.view.primary]
         process.bend_clock(seconds)
         await asyncio.sleep(SHORT_S_MIN)
@@ -179,13 +179,13 @@ def _jump(seconds: float) -> Step:
     return inject
 
 
-async def _true_time_and_restart(bent: Bent) -> None:
+async def _true_time_and_restart(bent: FaultContext) -> None:
     for process in bent.cluster.processes.values():
         process.bend_clock(0)
     bent.cluster.start()
 
 
-async def _transfer(bent: Bent) -> None:
+async def _transfer(bent: FaultContext) -> None:
     async with bent.cluster.operator(TRANSFER_S) as client:
         await client.transfer_primary(bent.standby, reason="planned switch")
 

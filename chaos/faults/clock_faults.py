@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from chaos.faults.fault import SHIM, Bent, Broken, Fault, Step
+from chaos.faults.fault import SHIM, ExpectationFailed, Fault, FaultContext, Step
 
 HOUR_S: Final = 3600.0
 STAY_S: Final = 0.8
@@ -20,10 +20,10 @@ ANSWER_S: Final = 1.0
 """Longest time without an answer while a clock jumps: nothing is broken."""
 
 
-def _swing(which: Callable[[Bent], tuple[str, ...]]) -> Step:
+def _swing(which: Callable[[FaultContext], tuple[str, ...]]) -> Step:
     """An hour forth, two back, one forth again; who leads does not change."""
 
-    async def inject(bent: Bent) -> None:
+    async def inject(bent: FaultContext) -> None:
         names = which(bent)
         for offset_s in (HOUR_S, -HOUR_S, 0.0):
             for name in names:
@@ -35,16 +35,18 @@ def _swing(which: Callable[[Bent], tuple[str, ...]]) -> Step:
             await bent.cluster.look()  # an arbiter that nobody asks hardly reads the clock
         for name in names:
             if bent.process(name).levers.clock_hits == 0:
-                raise Broken(f"{name} did not read the clock that jumped")
+                raise ExpectationFailed(f"{name} did not read the clock that jumped")
         view = await bent.cluster.wait_primary()
         before = bent.view.primary, bent.view.epoch
         if (view.primary, view.epoch) != before:
-            raise Broken(f"a clock jumped: {before} led, now {(view.primary, view.epoch)}")
+            raise ExpectationFailed(
+                f"a clock jumped: {before} led, now {(view.primary, view.epoch)}"
+            )
 
     return inject
 
 
-async def _true_time(bent: Bent) -> None:
+async def _true_time(bent: FaultContext) -> None:
     for process in bent.cluster.processes.values():
         process.levers.heal()
 

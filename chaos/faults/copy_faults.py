@@ -16,7 +16,7 @@ import asyncio
 from typing import Final
 
 from chaos.checks.journal_reader import last_index
-from chaos.faults.fault import Bent, Broken, Fault
+from chaos.faults.fault import ExpectationFailed, Fault, FaultContext
 from exchange.client import AsyncClient
 
 CALL_S: Final = 10.0
@@ -34,30 +34,30 @@ COPIES: Final = 2
 CONTINUE, PAUSE, SPARE = "continue", "pause", "spare"
 
 
-async def _set_mode(bent: Bent, mode: str) -> None:
+async def _set_mode(bent: FaultContext, mode: str) -> None:
     async with _operator(bent) as client:
         await client.set_on_single_copy(mode, reason="chaos")
 
 
 # A primary that waits for copies does not serve orders, and still takes an operator's word.
-def _operator(bent: Bent) -> AsyncClient:
+def _operator(bent: FaultContext) -> AsyncClient:
     endpoint = bent.process(bent.view.primary).endpoint
     return bent.cluster.access.operator(endpoint, CALL_S, serving_only=False)
 
 
-async def _nothing_is_answered(bent: Bent, why: str) -> None:
+async def _nothing_is_answered(bent: FaultContext, why: str) -> None:
     await asyncio.sleep(SETTLE_S)
     before = bent.answered()
     await asyncio.sleep(SILENT_S)
     if bent.answered() != before:
-        raise Broken(f"{bent.answered() - before} answers on one copy of the log, {why}")
+        raise ExpectationFailed(f"{bent.answered() - before} answers on one copy of the log, {why}")
     told = " ".join((await bent.cluster.look()).nodes[bent.view.primary].alarms)
     if "one copy" not in told and "acknowledgements wait" not in told:
-        raise Broken(f"the primary does not say why it waits, {why}: alarms {told!r}")
+        raise ExpectationFailed(f"the primary does not say why it waits, {why}: alarms {told!r}")
 
 
 # What was answered so far is on two disks now, and was when it was answered: logs only grow here.
-async def _answers_are_on_two_disks(bent: Bent) -> None:
+async def _answers_are_on_two_disks(bent: FaultContext) -> None:
     for _ in range(LOOKS):
         await bent.answers_within(ANSWER_S, "although there are two copies")
         index = bent.newest_answer()
@@ -66,23 +66,23 @@ async def _answers_are_on_two_disks(bent: Bent) -> None:
             for name in bent.cluster.log_names
         }
         if sum(end >= index for end in ends.values()) < COPIES:
-            raise Broken(f"entry {index} is answered, and the logs end at {ends}")
+            raise ExpectationFailed(f"entry {index} is answered, and the logs end at {ends}")
 
 
-async def _pause(bent: Bent) -> None:
+async def _pause(bent: FaultContext) -> None:
     await _set_mode(bent, PAUSE)
     bent.process(bent.standby).kill()
     await _nothing_is_answered(bent, "mode pause")
 
 
-async def _degrade(bent: Bent) -> None:
+async def _degrade(bent: FaultContext) -> None:
     await _pause(bent)
     async with _operator(bent) as client:
         await client.degrade(reason="chaos: one copy is accepted")
     await bent.answers_within(ANSWER_S, "after a single copy was accepted")
 
 
-async def _spare(bent: Bent) -> None:
+async def _spare(bent: FaultContext) -> None:
     await _set_mode(bent, SPARE)
     bent.process("dr").kill()
     bent.process(bent.standby).kill()
@@ -91,10 +91,12 @@ async def _spare(bent: Bent) -> None:
     await _answers_are_on_two_disks(bent)
     view = await bent.cluster.look()
     if view.in_sync != {bent.view.primary, "dr"}:
-        raise Broken(f"in sync are {sorted(view.in_sync)}, not {bent.view.primary} and dr")
+        raise ExpectationFailed(
+            f"in sync are {sorted(view.in_sync)}, not {bent.view.primary} and dr"
+        )
 
 
-async def _spare_and_restart(bent: Bent) -> None:
+async def _spare_and_restart(bent: FaultContext) -> None:
     await _set_mode(bent, SPARE)
     bent.process(bent.standby).kill()
     await _answers_are_on_two_disks(bent)
@@ -104,14 +106,14 @@ async def _spare_and_restart(bent: Bent) -> None:
     await _answers_are_on_two_disks(bent)
 
 
-async def _whole_and_continue(bent: Bent) -> None:
+async def _whole_and_continue(bent: FaultContext) -> None:
     """Start who is missing; answers come again in the mode that was set, then it is taken back."""
     bent.cluster.start()
     await _answers_are_on_two_disks(bent)
     await _continue(bent)
 
 
-async def _continue(bent: Bent) -> None:
+async def _continue(bent: FaultContext) -> None:
     bent.cluster.start()
     await bent.cluster.wait_whole()
     await _set_mode(bent, CONTINUE)

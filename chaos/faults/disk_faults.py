@@ -18,9 +18,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
-from chaos.faults.fault import SHIM, Bent, Broken, Fault, Step, nothing
+from chaos.faults.fault import SHIM, ExpectationFailed, Fault, FaultContext, Step, nothing
 from chaos.rig.cluster import ClusterProcess
-from chaos.rig.shim import Levers
+from chaos.rig.shim import ShimControl
 from exchange.client import OutcomeUnknownError, RefusedError
 from storage.verify import verify
 
@@ -36,27 +36,27 @@ FAULT_STATUS: Final = 70
 END_S: Final = 20.0
 TRANSFERS, DECIDE_S = 5, 0.5
 
-Which = Callable[[Bent], str]
-Do = Callable[[Levers], None]
+Which = Callable[[FaultContext], str]
+Do = Callable[[ShimControl], None]
 
 
-def _primary(bent: Bent) -> str:
+def _primary(bent: FaultContext) -> str:
     return bent.view.primary
 
 
-def _standby(bent: Bent) -> str:
+def _standby(bent: FaultContext) -> str:
     return bent.standby
 
 
-def _dr(_: Bent) -> str:
+def _dr(_: FaultContext) -> str:
     return "dr"
 
 
-def _arbiter(_: Bent) -> str:
+def _arbiter(_: FaultContext) -> str:
     return "arbiter"
 
 
-async def _decide(bent: Bent) -> None:
+async def _decide(bent: FaultContext) -> None:
     """Give an arbiter something to write: the register changes, by the votes of the data nodes."""
     async with bent.cluster.operator(END_S) as client:
         for _ in range(TRANSFERS):
@@ -67,13 +67,13 @@ async def _decide(bent: Bent) -> None:
             await asyncio.sleep(DECIDE_S)
             if (await bent.cluster.look()).primary == bent.standby:
                 return
-    raise Broken(f"{TRANSFERS} planned switches did not bring {bent.standby} to lead")
+    raise ExpectationFailed(f"{TRANSFERS} planned switches did not bring {bent.standby} to lead")
 
 
 def _slow(which: Which, provoke: Step = nothing) -> Step:
     """Every flush takes long for a while; clients are served all the same."""
 
-    async def inject(bent: Bent) -> None:
+    async def inject(bent: FaultContext) -> None:
         process = bent.process(which(bent))
         process.levers.slow_disk(SLOW_MS)
         await provoke(bent)
@@ -87,7 +87,7 @@ def _slow(which: Which, provoke: Step = nothing) -> Step:
 def _hang(which: Which, provoke: Step = nothing) -> Step:
     """No flush returns, and clients are served all the same."""
 
-    async def inject(bent: Bent) -> None:
+    async def inject(bent: FaultContext) -> None:
         process = bent.process(which(bent))
         process.levers.hang_disk()
         await provoke(bent)
@@ -100,7 +100,7 @@ def _hang(which: Which, provoke: Step = nothing) -> Step:
 
 
 def _hang_leader(which: Which) -> Step:
-    async def inject(bent: Bent) -> None:
+    async def inject(bent: FaultContext) -> None:
         bent.process(which(bent)).levers.hang_disk()
 
     return inject
@@ -109,11 +109,13 @@ def _hang_leader(which: Which) -> Step:
 def _release(which: Which) -> Step:
     """The disk answers again: the same process must come back by itself."""
 
-    async def undo(bent: Bent) -> None:
+    async def undo(bent: FaultContext) -> None:
         process = bent.process(which(bent))
         _was_met(process)
         if not process.is_running:
-            raise Broken(f"{process.node.name} ended while its disk hung: {process.last_output()}")
+            raise ExpectationFailed(
+                f"{process.node.name} ended while its disk hung: {process.last_output()}"
+            )
         process.levers.heal()
 
     return undo
@@ -122,7 +124,7 @@ def _release(which: Which) -> Step:
 def _break(which: Which, do: Do) -> Step:
     """Writing fails from now on."""
 
-    async def inject(bent: Bent) -> None:
+    async def inject(bent: FaultContext) -> None:
         do(bent.process(which(bent)).levers)
 
     return inject
@@ -131,7 +133,7 @@ def _break(which: Which, do: Do) -> Step:
 def _break_other(which: Which, do: Do, provoke: Step = nothing) -> Step:
     """Make writes fail on a node that does not lead, which clients hardly notice."""
 
-    async def inject(bent: Bent) -> None:
+    async def inject(bent: FaultContext) -> None:
         process = bent.process(which(bent))
         do(process.levers)
         await provoke(bent)
@@ -146,7 +148,7 @@ def _break_other(which: Which, do: Do, provoke: Step = nothing) -> Step:
 def _replaced(which: Which) -> Step:
     """It stopped itself and said why; then it is started on a good disk, with its data."""
 
-    async def undo(bent: Bent) -> None:
+    async def undo(bent: FaultContext) -> None:
         process = bent.process(which(bent))
         await has_stopped_itself(process)
         _was_met(process)
@@ -162,7 +164,7 @@ async def _needs_no_repair(process: ClusterProcess) -> None:
     if (process.data_dir / "log").exists():
         report = await asyncio.to_thread(verify, process.data_dir)
         if not report.ok:
-            raise Broken(f"{process.node.name} has damaged its data: {report.faults[0]}")
+            raise ExpectationFailed(f"{process.node.name} has damaged its data: {report.faults[0]}")
 
 
 async def has_stopped_itself(process: ClusterProcess) -> None:
@@ -170,31 +172,37 @@ async def has_stopped_itself(process: ClusterProcess) -> None:
     try:
         status = await asyncio.to_thread(process.wait, END_S)
     except subprocess.TimeoutExpired as error:
-        raise Broken(f"{process.node.name} goes on although its disk failed") from error
+        raise ExpectationFailed(f"{process.node.name} goes on although its disk failed") from error
     if status != FAULT_STATUS:
-        raise Broken(f"{process.node.name} ended with status {status}: {process.last_output()}")
+        raise ExpectationFailed(
+            f"{process.node.name} ended with status {status}: {process.last_output()}"
+        )
     _, _, why = process.last_output().rpartition("stopped itself")
     if str(process.data_dir.resolve()) not in why:
-        raise Broken(f"{process.node.name} does not name its disk: {process.last_output()}")
+        raise ExpectationFailed(
+            f"{process.node.name} does not name its disk: {process.last_output()}"
+        )
 
 
 def _was_met(process: ClusterProcess) -> None:
     if process.levers.disk_hits == 0:
-        raise Broken(f"no write of {process.node.name} met the fault: the shim is not beneath it")
+        raise ExpectationFailed(
+            f"no write of {process.node.name} met the fault: the shim is not beneath it"
+        )
 
 
 def _healed(which: Which) -> Step:
-    async def undo(bent: Bent) -> None:
+    async def undo(bent: FaultContext) -> None:
         bent.process(which(bent)).levers.heal()
 
     return undo
 
 
-def _flushes_fail(levers: Levers) -> None:
+def _flushes_fail(levers: ShimControl) -> None:
     levers.fail_flushes(errno.EIO)
 
 
-def _writes_fail(levers: Levers) -> None:
+def _writes_fail(levers: ShimControl) -> None:
     levers.fail_writes(errno.EIO)
 
 
@@ -237,7 +245,7 @@ DISKS = (
     ),
     Fault(
         "no_space_primary",
-        _break(_primary, Levers.fill_disk),
+        _break(_primary, ShimControl.fill_disk),
         _replaced(_primary),
         switches=True,
         needs=SHIM,
@@ -245,7 +253,7 @@ DISKS = (
     *_family(_standby, "standby"),
     Fault(
         "no_space_standby",
-        _break_other(_standby, Levers.fill_disk),
+        _break_other(_standby, ShimControl.fill_disk),
         _replaced(_standby),
         needs=SHIM,
     ),

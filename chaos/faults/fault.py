@@ -19,11 +19,11 @@ their logs all the time."""
 LOOK_S = 0.02
 
 
-class Broken(Exception):
+class ExpectationFailed(Exception):
     """The cluster did not behave as an injected fault requires."""
 
 
-class Bent(NamedTuple):
+class FaultContext(NamedTuple):
     """What an injected fault acts on: the cluster, its view before, and the probes' progress.
 
     Attributes:
@@ -65,12 +65,12 @@ class Bent(NamedTuple):
         began, before = loop.time(), self.answered()
         while self.answered() == before:
             if loop.time() - began > timeout_s:
-                raise Broken(f"no answer within {timeout_s:g} s {why}")
+                raise ExpectationFailed(f"no answer within {timeout_s:g} s {why}")
             await asyncio.sleep(LOOK_S)
         return loop.time() - began
 
 
-Step = Callable[[Bent], Awaitable[None]]
+Step = Callable[[FaultContext], Awaitable[None]]
 
 
 class Fault(NamedTuple):
@@ -93,11 +93,11 @@ class Fault(NamedTuple):
     weight: int = 1
 
 
-async def nothing(_: Bent) -> None:
+async def nothing(_: FaultContext) -> None:
     """An undo that has nothing to do."""
     return
 
 
-async def restart(bent: Bent) -> None:
+async def restart(bent: FaultContext) -> None:
     """Start every node that does not run."""
     bent.cluster.start()

@@ -9,7 +9,7 @@ import asyncio
 from typing import Final
 
 from chaos.faults.disk_faults import has_stopped_itself
-from chaos.faults.fault import NAMESPACES, Bent, Fault, Step
+from chaos.faults.fault import NAMESPACES, Fault, FaultContext, Step
 from chaos.rig.namespace_site import fill, make_room
 from chaos.rig.namespaces import NamespaceNetwork
 
@@ -18,41 +18,41 @@ ANSWER_S: Final = 5.0
 FULL_S: Final = 1.0
 
 
-def _of(bent: Bent) -> NamespaceNetwork:
+def _of(bent: FaultContext) -> NamespaceNetwork:
     if not isinstance(bent.network, NamespaceNetwork):
         raise TypeError("this fault needs network namespaces")
     return bent.network
 
 
-async def _cut_off(bent: Bent) -> None:
+async def _cut_off(bent: FaultContext) -> None:
     """Neither nodes nor clients reach the primary."""
     _of(bent).cut_off(bent.view.primary)
 
 
-async def _lose(bent: Bent) -> None:
+async def _lose(bent: FaultContext) -> None:
     _of(bent).lose()
     await _clients_are_served(bent, "while a tenth of the packets is lost")
 
 
-async def _narrow(bent: Bent) -> None:
+async def _narrow(bent: FaultContext) -> None:
     _of(bent).narrow()
     await _clients_are_served(bent, "over links of 2 Mbit/s")
 
 
-async def _clients_are_served(bent: Bent, why: str) -> None:
+async def _clients_are_served(bent: FaultContext, why: str) -> None:
     await asyncio.sleep(BAD_LINK_S)
     await bent.answers_within(ANSWER_S, why)
 
 
-async def _heal(bent: Bent) -> None:
+async def _heal(bent: FaultContext) -> None:
     _of(bent).heal()
 
 
-async def _fill_primary(bent: Bent) -> None:
+async def _fill_primary(bent: FaultContext) -> None:
     fill(bent.cluster.disks[bent.view.primary])
 
 
-async def _fill_standby(bent: Bent) -> None:
+async def _fill_standby(bent: FaultContext) -> None:
     """Clients do not notice for long."""
     fill(bent.cluster.disks[bent.standby])
     await asyncio.sleep(FULL_S)
@@ -62,7 +62,7 @@ async def _fill_standby(bent: Bent) -> None:
 def _emptied(*, of_primary: bool) -> Step:
     """It stopped itself; then there is room again, and it is started."""
 
-    async def undo(bent: Bent) -> None:
+    async def undo(bent: FaultContext) -> None:
         name = bent.view.primary if of_primary else bent.standby
         await has_stopped_itself(bent.process(name))
         make_room(bent.cluster.disks[name])

@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from chaos.faults.fault import Bent, Broken, Fault
+from chaos.faults.fault import ExpectationFailed, Fault, FaultContext
 from chaos.faults.file_damage import LOG, REGISTER, FileDamage
 from chaos.rig.cluster import ClusterProcess
 from chaos.rig.disk_image import DiskImage
@@ -50,14 +50,14 @@ class PowerCuts:
             for size in sizes
         ]
 
-    async def wait_repaired(self, bent: Bent) -> None:
+    async def wait_repaired(self, bent: FaultContext) -> None:
         """Wait until clients trade and no damage is left, which the next cut would add to."""
         await bent.answers_within(REPAIR_S, "after a power cut")
         while self._damaged:
             await _wait_sound(bent, bent.process(self._damaged.pop()))
         await bent.cluster.wait_whole()
 
-    async def _cut(self, size: int, bent: Bent) -> None:
+    async def _cut(self, size: int, bent: FaultContext) -> None:
         self._boot_order = bent.chance.sample(sorted(self._images), size)
         await asyncio.sleep(bent.chance.uniform(0, LOAD_S_MAX))
         in_sync = (await bent.cluster.wait_whole()).in_sync
@@ -84,7 +84,7 @@ class PowerCuts:
             image.unmount()
             image.mount()
 
-    async def _boot(self, bent: Bent) -> None:
+    async def _boot(self, bent: FaultContext) -> None:
         *early, last = victims = list(map(bent.process, self._boot_order))
         for process in victims:
             process.keys = {key: to for key, to in process.keys.items() if key not in QUICK_SCRUB}
@@ -94,16 +94,18 @@ class PowerCuts:
             process.start()
             await asyncio.sleep(bent.chance.uniform(0, BOOT_GAP_S_MAX))
         if bent.chance.getrandbits(1):
-            with suppress(Broken):  # the others may be right to wait for it
+            with suppress(ExpectationFailed):  # the others may be right to wait for it
                 await bent.answers_within(LATE_S, "")
         last.start()
 
 
-async def _wait_sound(bent: Bent, process: ClusterProcess) -> None:
+async def _wait_sound(bent: FaultContext, process: ClusterProcess) -> None:
     deadline = time.monotonic() + REPAIR_S
     while damage := await asyncio.to_thread(_damage_of, process):
         if time.monotonic() > deadline:
-            raise Broken(f"{process.node.name} is still damaged after {REPAIR_S:g} s: {damage}")
+            raise ExpectationFailed(
+                f"{process.node.name} is still damaged after {REPAIR_S:g} s: {damage}"
+            )
         await asyncio.sleep(REPAIR_LOOK_S)
         await bent.cluster.wait_whole()
 

@@ -10,7 +10,7 @@ import asyncio
 import shutil
 from typing import Final
 
-from chaos.faults.fault import Bent, Broken, Fault, Step
+from chaos.faults.fault import ExpectationFailed, Fault, FaultContext, Step
 from chaos.rig.cluster import ClusterProcess
 
 TWIN: Final = "n1"
@@ -24,7 +24,7 @@ NAMED: Final = f"another process is linked here under the name {TWIN!r}"
 
 
 def _twin(*, cloned: bool) -> Step:
-    async def inject(bent: Bent) -> None:
+    async def inject(bent: FaultContext) -> None:
         if cloned:
             await _clone(bent)
         view = await bent.cluster.wait_whole()
@@ -36,13 +36,15 @@ def _twin(*, cloned: bool) -> Step:
         now = await bent.cluster.wait_answer(view.primary, ANSWER_S)
         before, after = ((one.primary, one.epoch, one.in_sync) for one in (view, now))
         if before != after:
-            raise Broken(f"a second {TWIN} changed who leads and who is in sync: {before}, {after}")
+            raise ExpectationFailed(
+                f"a second {TWIN} changed who leads and who is in sync: {before}, {after}"
+            )
 
     return inject
 
 
 # A copy of a stopped node; the node goes on from where it was.
-async def _clone(bent: Bent) -> None:
+async def _clone(bent: FaultContext) -> None:
     process = bent.process(TWIN)
     process.kill()
     copy = bent.cluster.twin_directory(TWIN) / "data"
@@ -51,7 +53,7 @@ async def _clone(bent: Bent) -> None:
 
 
 # The twin's own status tells why its links are refused.
-async def _is_named(bent: Bent, twin: ClusterProcess) -> None:
+async def _is_named(bent: FaultContext, twin: ClusterProcess) -> None:
     loop = asyncio.get_running_loop()
     deadline = loop.time() + SEEN_S
     told = ""
@@ -63,10 +65,10 @@ async def _is_named(bent: Bent, twin: ClusterProcess) -> None:
             if NAMED in told:
                 return
             await asyncio.sleep(LOOK_S)
-    raise Broken(f"nobody says that there are two {TWIN}: {told!r}")
+    raise ExpectationFailed(f"nobody says that there are two {TWIN}: {told!r}")
 
 
-async def _end(bent: Bent) -> None:
+async def _end(bent: FaultContext) -> None:
     bent.cluster.end_twins()
     bent.cluster.start()
 

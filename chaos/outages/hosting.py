@@ -11,7 +11,7 @@ from exchange.config.node_config import AuthConfig, LimitsConfig, NodeConfig, Sc
 from exchange.rpc.access.sealed_secrets import create_key_file
 from exchange.services.runtime.definition import load_service
 from exchange.services.runtime.hosting.host import ServiceHost
-from exchange.services.runtime.settings import Plan, make_plan
+from exchange.services.runtime.settings import ProcessPlan, make_plan
 
 POLL_S = 0.05
 
@@ -31,7 +31,7 @@ def node_config(folder: Path, engine: str) -> NodeConfig:
     )
 
 
-def service_plan(folder: Path, endpoint: str) -> Plan:
+def service_plan(folder: Path, endpoint: str) -> ProcessPlan:
     """The service that a folder is named after, with its default settings."""
     table = {"endpoints": endpoint, "data_dir": str(folder)}
     return make_plan({folder.name: load_service(folder.name)}, table, folder)

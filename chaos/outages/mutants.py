@@ -11,12 +11,12 @@ from unittest.mock import patch
 from exchange.model.batches.batch import EventBatch
 from exchange.services.clearing import bookkeeper, timetable
 from exchange.services.clearing.accounts import interest
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.fold import fold
 
 HOUR_NS = 3600 * 10**9
 
-_load_books = Books.__init__
+_load_books = ClearingBooks.__init__
 _accrue_interest = interest.accrue
 
 
@@ -38,20 +38,20 @@ class Mutant(NamedTuple):
 
 
 def _forgetting(part: str) -> Callable[..., None]:
-    def load(books: Books, *args: Any, **options: Any) -> None:
+    def load(books: ClearingBooks, *args: Any, **options: Any) -> None:
         _load_books(books, *args, **options)
         getattr(books, part).clear()
 
     return load
 
 
-def _fold_at_newest_time(books: Books, batches: Sequence[EventBatch], shard: int) -> None:
+def _fold_at_newest_time(books: ClearingBooks, batches: Sequence[EventBatch], shard: int) -> None:
     if books.head.date:
         timetable.advance(books, batches[-1].head.ts_ns)
     fold(books, batches, shard)
 
 
-def _accrue_only_on_time(books: Books) -> None:
+def _accrue_only_on_time(books: ClearingBooks) -> None:
     if time.time_ns() < books.now_ns + HOUR_NS:
         _accrue_interest(books)
 
@@ -59,21 +59,21 @@ def _accrue_only_on_time(books: Books) -> None:
 MUTANTS = {
     "lost-queue": Mutant(
         "a restart forgets the commands that were not sent yet",
-        Books,
+        ClearingBooks,
         "__init__",
         _forgetting("effects"),
         ("dividends",),
     ),
     "lost-unsettled": Mutant(
         "a restart forgets the balances of unsettled trades",
-        Books,
+        ClearingBooks,
         "__init__",
         _forgetting("pending"),
         ("dividends",),
     ),
     "lost-final-price": Mutant(
         "a restart forgets the final prices that staff have stated",
-        Books,
+        ClearingBooks,
         "__init__",
         _forgetting("final_prices"),
         ("cash-expiry", "final-prices"),

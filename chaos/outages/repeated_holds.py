@@ -13,7 +13,7 @@ from chaos.outages.result import Result
 from chaos.outages.schedule import Step
 from exchange.client import AsyncClient, new_id
 from exchange.rpc.catalogue import request_for
-from exchange.services.clearing.books.ledger import HOLD_PREFIX
+from exchange.services.clearing.books.open_state import HOLD_PREFIX
 
 
 def debits_without_clearing(disturbed: Result) -> set[int]:

@@ -15,7 +15,7 @@ TOKEN_BYTES = 24
 
 
 @dataclass(frozen=True, slots=True)
-class Access:
+class ClientAccess:
     """The TLS settings and tokens with which a chaos run's clients connect.
 
     tls: None = open metadata, without TLS.
@@ -54,7 +54,7 @@ class Access:
         )
 
 
-OPEN = Access()
+OPEN = ClientAccess()
 """Names are believed: the loopback."""
 
 

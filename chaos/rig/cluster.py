@@ -7,10 +7,10 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple, Self
 
-from chaos.rig.access import Access
+from chaos.rig.access import ClientAccess
 from chaos.rig.process import SERVE, NodeDied, NodeProcess, Setting
 from chaos.rig.process import to_toml as settings_toml
-from chaos.rig.shim import Levers, build
+from chaos.rig.shim import ShimControl, build
 from chaos.rig.site import CLOCK_FILE, Site, loopback
 from cli.local.cluster_files import LocalNode, Tables, node_toml, to_toml
 from cli.local.ports import LOOPBACK, free_ports
@@ -40,7 +40,7 @@ class ClusterProcess(NodeProcess):
         self.node = node
         self._text = text
         self.keys: dict[str, Setting] = {}
-        self._levers: Levers | None = None
+        self._levers: ShimControl | None = None
 
     @property
     def endpoint(self) -> str:
@@ -48,7 +48,7 @@ class ClusterProcess(NodeProcess):
         return self.node.api
 
     @property
-    def levers(self) -> Levers:
+    def levers(self) -> ShimControl:
         """What can be done to its disk and clock. Raises ValueError where no shim is beneath it."""
         if self._levers is None:
             raise ValueError(f"{self.node.name} runs without the shim")
@@ -56,7 +56,7 @@ class ClusterProcess(NodeProcess):
 
     def put_on(self, library: Path) -> None:
         """Run on the shim from the next start on."""
-        self._levers = Levers(library, self.directory / LEVERS_FILE, self.data_dir)
+        self._levers = ShimControl(library, self.directory / LEVERS_FILE, self.data_dir)
         self.environment = self._levers.environment
 
     def _config_text(self) -> str:
@@ -127,7 +127,7 @@ class Cluster:
     ) -> None:
         self._site = site or loopback(directory, relayed=relayed)
         self.directory = directory
-        self.access: Access = self._site.access
+        self.access: ClientAccess = self._site.access
         self.network = self._site.network
         self.disks = self._site.disks
         self.fronts = self._site.fronts

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from chaos.rig.access import Access, draw_tokens
+from chaos.rig.access import ClientAccess, draw_tokens
 from chaos.rig.namespaces import PREFIX, NamespaceNetwork
 from chaos.rig.site import Site
 from cli.local.cluster_files import DEMO_KINDS, NODES_DIR, PKI_DIR, LocalNode, Tables
@@ -82,7 +82,7 @@ def in_namespaces(directory: Path, members: Sequence[str]) -> Site:
         nodes,
         f"lockstep-{uuid.uuid4().hex[:12]}",
         identities,
-        Access(Tls((identities / "ca.pem").read_bytes()), tokens),
+        ClientAccess(Tls((identities / "ca.pem").read_bytes()), tokens),
         network,
         tables_of,
         network.command,

@@ -31,7 +31,7 @@ Pair = tuple[str, str]
 """From, to."""
 
 
-class Relay:
+class NodeRelays:
     """The TCP relays between all pairs of a cluster's nodes, with faults by pair and direction."""
 
     def __init__(self) -> None:
@@ -95,7 +95,7 @@ class Relay:
         return self._directions[pair]
 
 
-async def obey(relay: Relay, order: dict[str, Any]) -> dict[str, str]:
+async def obey(relay: NodeRelays, order: dict[str, Any]) -> dict[str, str]:
     """Carry out one line of stdin. Returns the answer."""
     answer: dict[str, str] = {}
     for dialer, peer, target in order.get("open", ()):
@@ -120,7 +120,7 @@ async def main() -> None:
     loop = asyncio.get_running_loop()
     orders = asyncio.StreamReader()
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(orders), sys.stdin)
-    relay = Relay()
+    relay = NodeRelays()
     while line := await orders.readline():
         answer = await obey(relay, json.loads(line))
         sys.stdout.write(json.dumps(answer) + "\n")

@@ -55,7 +55,7 @@ def build(directory: Path) -> Path:
     return library
 
 
-class Levers:
+class ShimControl:
     """Controls the disk and clock faults that the LD_PRELOAD shim injects into one process.
 
     Every change holds from the process's next call on.

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from chaos.rig.access import OPEN, Access
+from chaos.rig.access import OPEN, ClientAccess
 from chaos.rig.network import Network, RelayNetwork
 from cli.local.cluster_files import DEMO_KINDS, PKI_DIR, LocalNode, Tables, lay_out
 from exchange.config.node_config import load_config
@@ -38,7 +38,7 @@ class Site(NamedTuple):
     nodes: Sequence[LocalNode]
     cluster_id: str
     identities: Path
-    access: Access
+    access: ClientAccess
     network: Network | None
     tables_of: Callable[[LocalNode], Tables]
     prefix_of: Callable[[str], Sequence[str]]

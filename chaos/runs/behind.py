@@ -13,8 +13,8 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
 
-from chaos.checks.checker import Checker, Violation
-from chaos.checks.history import History
+from chaos.checks.checker import HistoryChecker, Violation
+from chaos.checks.history import ClientHistory
 from chaos.checks.journal_reader import chain_digest, first_index, last_index
 from chaos.clients.bulk import PROBE, set_up, trade_a_day
 from chaos.clients.load import SYMBOLS
@@ -73,7 +73,7 @@ async def _run(
     directory: Path, commands: int, day: int, quiet_s: float, tell: Callable[[str], None]
 ) -> BehindSummary:
     began = time.monotonic()
-    summary, checker = BehindSummary(commands=commands), Checker()
+    summary, checker = BehindSummary(commands=commands), HistoryChecker()
     with Cluster(directory) as cluster:
         try:
             cluster.start()
@@ -117,11 +117,11 @@ async def _catch_up(
     cluster: Cluster,
     view: View,
     summary: BehindSummary,
-    checker: Checker,
+    checker: HistoryChecker,
     tell: Callable[[str], None],
 ) -> None:
     name = _standby(cluster, view)
-    probe = Probe(cluster.endpoints, PROBE, SYMBOLS[0], History(), access=cluster.access)
+    probe = Probe(cluster.endpoints, PROBE, SYMBOLS[0], ClientHistory(), access=cluster.access)
     probing = asyncio.create_task(probe.run())
     began = time.monotonic()
     cluster.processes[name].start()
@@ -163,7 +163,9 @@ def _is_level(view: View, primary: str, name: str) -> bool:
 
 
 # Both at the same entry, or one a little later: digests are held against each other where equal.
-async def _compare(cluster: Cluster, view: View, summary: BehindSummary, checker: Checker) -> None:
+async def _compare(
+    cluster: Cluster, view: View, summary: BehindSummary, checker: HistoryChecker
+) -> None:
     name = _standby(cluster, view)
     deadline = time.monotonic() + CLIENT_S
     while True:

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from chaos.faults.fault import Bent, Broken, Fault
+from chaos.faults.fault import ExpectationFailed, Fault, FaultContext
 from chaos.rig.site import LAYOUTS, loopback
 from chaos.runs.cluster_run import CLIENT_S, ClusterRun, ClusterSummary
 from exchange.engine.build import AUTO, build_engine
@@ -23,7 +23,7 @@ class _RegisterWatch:
         self._round_s = round_s
         self._roles, self._version = "", 0
 
-    async def watch(self, bent: Bent) -> None:
+    async def watch(self, bent: FaultContext) -> None:
         end = time.monotonic() + self._round_s
         async with bent.cluster.operator(CLIENT_S) as operator:
             while time.monotonic() < end:
@@ -32,14 +32,14 @@ class _RegisterWatch:
                 roles = f"{now.primary} leads {', '.join(sorted(now.in_sync))} in epoch {now.epoch}"
                 # One step records the hourly commit index. Leaving and rejoining takes two.
                 if self._roles and (roles != self._roles or now.version > self._version + 1):
-                    raise Broken(
+                    raise ExpectationFailed(
                         f"the register changed from version {self._version} ({self._roles}) "
                         f"to {now.version} ({roles})"
                     )
                 self._roles, self._version = roles, now.version
 
 
-async def _freeze_history(_: Bent) -> None:
+async def _freeze_history(_: FaultContext) -> None:
     """Keep earlier rounds from the collector, whose pauses would grow until clients time out."""
     gc.collect()
     gc.freeze()

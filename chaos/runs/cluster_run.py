@@ -18,16 +18,26 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from chaos.checks.checker import Checker, Violation
-from chaos.checks.history import History, State
+from chaos.checks.checker import HistoryChecker, Violation
+from chaos.checks.history import ClientHistory, CommandState
 from chaos.checks.journal_reader import chain_digest, entries_of, quarantined
 from chaos.checks.ouch_stream import check_stream
-from chaos.clients.follower import Follower
-from chaos.clients.load import SYMBOLS, Trader, open_market
+from chaos.clients.follower import ExecutionFollower
+from chaos.clients.load import SYMBOLS, LoadTrader, open_market
 from chaos.clients.ouch_load import OuchLoad
 from chaos.clients.probe import Probe
 from chaos.faults.catalog import FAULTS
-from chaos.faults.fault import LOOK_S, NETWORK, RETENTION, SHIM, Bent, Broken, Fault, Step, nothing
+from chaos.faults.fault import (
+    LOOK_S,
+    NETWORK,
+    RETENTION,
+    SHIM,
+    ExpectationFailed,
+    Fault,
+    FaultContext,
+    Step,
+    nothing,
+)
 from chaos.rig.cluster import Cluster, View
 from chaos.rig.namespace_site import in_namespaces
 from chaos.rig.order_paths import commands_by_path, wait_native
@@ -141,8 +151,8 @@ class ClusterRun:
         self.summary = ClusterSummary(seed)
         self._chance = random.Random(seed)
         self._tell, self._settle = tell, settle
-        self._history = History()
-        self._checker = Checker(engine)
+        self._history = ClientHistory()
+        self._checker = HistoryChecker(engine)
         self._checked = 0
         self._replayed: list[bytes] = []
         self._is_pruned = RETENTION in needs
@@ -159,7 +169,7 @@ class ClusterRun:
         self.probe = Probe(endpoints, PROBE, SYMBOLS[0], self._history, access=access)
         rates = dict.fromkeys(SESSIONS, SESSION_RATE) | dict.fromkeys(SINGLES, SINGLE_RATE)
         self._traders = {
-            name: Trader(
+            name: LoadTrader(
                 endpoints,
                 name,
                 self._history,
@@ -169,7 +179,9 @@ class ClusterRun:
             )
             for name, rate in rates.items()
         }
-        self._followers = [Follower(endpoints, name, CLIENT_S, access=access) for name in FOLLOWED]
+        self._followers = [
+            ExecutionFollower(endpoints, name, CLIENT_S, access=access) for name in FOLLOWED
+        ]
         self._operator: AsyncClient
         self._ouch: dict[str, OuchLoad] = {}
         self._ouch_ports = {} if grpc_only else self._cluster.listen_on("ouch.listen")
@@ -210,7 +222,7 @@ class ClusterRun:
                             break  # the directory shows the rest
                 except NodeDied as died:
                     self._checker.found("I12", f"the cluster does not get whole: {died}")
-                except (Broken, ClientError) as broken:
+                except (ExpectationFailed, ClientError) as broken:
                     self._checker.found("I12", f"a fault met {broken!r}")
                 for load in self._loads():
                     load.stop()
@@ -257,7 +269,7 @@ class ClusterRun:
 
     async def _round(self, number: int, fault: Fault) -> None:
         view = await self._steady()
-        bent = Bent(
+        bent = FaultContext(
             self._cluster,
             view,
             self._chance,
@@ -292,7 +304,7 @@ class ClusterRun:
         for load in self._loads():
             load.pace(share)
 
-    def _loads(self) -> list[Trader | OuchLoad | Probe]:
+    def _loads(self) -> list[LoadTrader | OuchLoad | Probe]:
         return [*self._traders.values(), *self._ouch.values(), self.probe]
 
     async def _steady(self) -> View:
@@ -390,7 +402,7 @@ class ClusterRun:
             checker.check_cut(name, cut, log)
             self.summary.cut_entries += len(cut)
         checker.check_acknowledged(self._history.since(0))
-        open_states = (State.SENT, State.UNKNOWN, State.REFUSED)
+        open_states = (CommandState.SENT, CommandState.UNKNOWN, CommandState.REFUSED)
         checker.check_unresolved(self._history.in_state(*open_states))
         checker.compare_positions()
         for follower in self._followers:
@@ -402,7 +414,7 @@ class ClusterRun:
         self.summary.acknowledged = self._history.acknowledged_count
         self.summary.resent = sum(command.attempts > 1 for command in self._history)
 
-    def _check_ouch(self, checker: Checker) -> None:
+    def _check_ouch(self, checker: HistoryChecker) -> None:
         for name, trader in self._ouch.items():
             received, logged = trader.received, checker.executions(name, 1)
             for invariant, text in check_stream(received, logged, is_pruned=self._is_pruned):

@@ -15,8 +15,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from chaos.checks.checker import Checker, Violation
-from chaos.checks.history import History
+from chaos.checks.checker import HistoryChecker, Violation
+from chaos.checks.history import ClientHistory
 from chaos.checks.journal_reader import entries
 from chaos.clients.load import SYMBOLS, open_market
 from chaos.clients.probe import Probe
@@ -61,8 +61,8 @@ class DrSummary:
 
 
 async def _run(directory: Path, tell: Callable[[str], None]) -> DrSummary:
-    summary, checker = DrSummary(), Checker()
-    before, after = History(), History()
+    summary, checker = DrSummary(), HistoryChecker()
+    before, after = ClientHistory(), ClientHistory()
     began = time.monotonic()
     with Cluster(directory) as cluster:
         try:
@@ -139,7 +139,7 @@ async def _promote(cluster: Cluster, summary: DrSummary) -> None:
             return
 
 
-async def _look_at_the_old(cluster: Cluster, summary: DrSummary, checker: Checker) -> None:
+async def _look_at_the_old(cluster: Cluster, summary: DrSummary, checker: HistoryChecker) -> None:
     old = [cluster.processes[name] for name in cluster.data_names]
     deadline = time.monotonic() + STALE_S
     while True:
@@ -163,7 +163,10 @@ def _says_it_is_over(process: ClusterProcess) -> bool:
 
 
 async def _judge(
-    cluster: Cluster, checker: Checker, told: tuple[History, History], summary: DrSummary
+    cluster: Cluster,
+    checker: HistoryChecker,
+    told: tuple[ClientHistory, ClientHistory],
+    summary: DrSummary,
 ) -> None:
     before, after = told
     dr = cluster.processes["dr"]
@@ -184,7 +187,7 @@ async def _judge(
 # Fail-back: the node that led goes on as a data node, one of the old
 # data nodes follows as dr, the old directories are set aside, and leadership is handed over.
 async def _fail_back(
-    cluster: Cluster, checker: Checker, after: History, summary: DrSummary
+    cluster: Cluster, checker: HistoryChecker, after: ClientHistory, summary: DrSummary
 ) -> None:
     await asyncio.to_thread(cluster.processes["dr"].stop)
     for name in cluster.processes.keys() - {"dr"}:

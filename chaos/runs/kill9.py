@@ -28,11 +28,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from chaos.checks.checker import Checker, Violation
-from chaos.checks.history import History, State
+from chaos.checks.checker import HistoryChecker, Violation
+from chaos.checks.history import ClientHistory, CommandState
 from chaos.checks.journal_reader import entries, first_index, last_index
-from chaos.clients.follower import Follower
-from chaos.clients.load import SYMBOLS, Trader, open_market
+from chaos.clients.follower import ExecutionFollower
+from chaos.clients.load import SYMBOLS, LoadTrader, open_market
 from chaos.rig.process import SERVE, NodeDied, NodeProcess
 from exchange.client import AsyncClient, ClientError
 from exchange.model.store.namespaces import CONSUMERS
@@ -59,7 +59,7 @@ LOOK_S = 0.1
 
 
 @dataclass(slots=True)
-class Summary:
+class Kill9Summary:
     """The result of a chaos run that kills one node repeatedly.
 
     Attributes:
@@ -108,19 +108,21 @@ class Kill9:
         tell: Callable[[str], None],
         serve: Sequence[str] = SERVE,
     ) -> None:
-        self.history = History()
-        self.summary = Summary(seed)
+        self.history = ClientHistory()
+        self.summary = Kill9Summary(seed)
         self._chance = random.Random(seed)
         self._tell = tell
         self._node = NodeProcess(directory, SETTINGS, serve=serve)
-        self._checker = Checker()
+        self._checker = HistoryChecker()
         self._checked = 0
         self._moments: list[str] = []
         self._traders = self._make_traders()
-        self._followers = [Follower(self._node.endpoint, name, CLIENT_S) for name in FOLLOWED]
+        self._followers = [
+            ExecutionFollower(self._node.endpoint, name, CLIENT_S) for name in FOLLOWED
+        ]
         self._operator: AsyncClient
 
-    async def run(self, kills: int) -> Summary:
+    async def run(self, kills: int) -> Kill9Summary:
         """Kill so often, check each time and at the end."""
         began = time.monotonic()
         try:
@@ -155,12 +157,12 @@ class Kill9:
             self._collect(self._checker)
         return self.summary
 
-    def _make_traders(self) -> dict[str, Trader]:
+    def _make_traders(self) -> dict[str, LoadTrader]:
         rates = dict.fromkeys(SESSION_TRADERS, SESSION_RATE) | dict.fromkeys(
             SINGLE_TRADERS, SINGLE_RATE
         )
         return {
-            name: Trader(
+            name: LoadTrader(
                 self._node.endpoint,
                 name,
                 self.history,
@@ -267,15 +269,15 @@ class Kill9:
         self._checked = acknowledged
 
     # Orders sent meanwhile would meet no kill, and lengthen each next replay on a busy machine.
-    async def _take_entries(self, checker: Checker, last: int) -> None:
+    async def _take_entries(self, checker: HistoryChecker, last: int) -> None:
         path, first = self._node.data_dir, checker.log_index + 1
         with ExitStack() as pauses:
             for trader in self._traders.values():
                 pauses.enter_context(trader.paused())
             await asyncio.to_thread(lambda: checker.replay(entries(path, first, last)))
 
-    async def _replay_from_genesis(self) -> Checker:
-        fresh = Checker()
+    async def _replay_from_genesis(self) -> HistoryChecker:
+        fresh = HistoryChecker()
         await self._take_entries(fresh, self._checker.log_index)
         own = self._checker.engine
         fresh.check_digest(own.applied_index, own.digest().hex(), own.events_digest().hex())
@@ -290,11 +292,13 @@ class Kill9:
         digest = await self._operator.digest()
         fresh.check_digest(digest.log_index, digest.state_digest, digest.events_digest)
         fresh.check_acknowledged(self.history.since(0))
-        fresh.check_unresolved(self.history.in_state(State.SENT, State.UNKNOWN, State.REFUSED))
+        fresh.check_unresolved(
+            self.history.in_state(CommandState.SENT, CommandState.UNKNOWN, CommandState.REFUSED)
+        )
         fresh.compare_positions()
         oldest = (await self._operator.status()).first_seq
         late = [
-            Follower(self._node.endpoint, name, CLIENT_S, start_seq=oldest)
+            ExecutionFollower(self._node.endpoint, name, CLIENT_S, start_seq=oldest)
             for name in self._traders
         ]
         tasks = [asyncio.create_task(one.run()) for one in late]
@@ -321,7 +325,7 @@ class Kill9:
         self.summary.repeated = sum(facts[0].poss_dup for facts in answers)
         self._collect(fresh)
 
-    def _collect(self, checker: Checker) -> None:
+    def _collect(self, checker: HistoryChecker) -> None:
         known = set(self.summary.violations)
         self.summary.violations += [one for one in checker.violations if one not in known]
 
@@ -333,6 +337,6 @@ def run(
     kills: int,
     tell: Callable[[str], None],
     serve: Sequence[str] = SERVE,
-) -> Summary:
+) -> Kill9Summary:
     """Run to the end, or to the first violation; see Kill9."""
     return asyncio.run(Kill9(directory, seed, tell, serve).run(kills))

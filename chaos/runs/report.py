@@ -15,7 +15,7 @@ from chaos.rig.order_paths import NATIVE
 from chaos.runs.behind import GOAL_S, BehindSummary
 from chaos.runs.cluster_run import ClusterSummary
 from chaos.runs.dr_move import DrSummary
-from chaos.runs.kill9 import Summary
+from chaos.runs.kill9 import Kill9Summary
 from storage.durable import write_durably
 
 KILLED = ("kill_primary",)
@@ -122,7 +122,7 @@ def cluster_table(summary: ClusterSummary) -> str:
     return "\n".join([*lines, ""])
 
 
-def kill9_table(summary: Summary) -> str:
+def kill9_table(summary: Kill9Summary) -> str:
     """A run over one node, for people."""
     recoveries = sorted(summary.recoveries_s) or [0.0]
     kills = ", ".join(f"{count} {moment}" for moment, count in sorted(summary.kills.items()))
@@ -228,7 +228,12 @@ def write(path: Path, kind: str, content: Mapping[str, Any]) -> None:
 
 
 def content_of(
-    summary: Summary | ClusterSummary | DrSummary | BehindSummary | DaySummary | FailoverSummary,
+    summary: Kill9Summary
+    | ClusterSummary
+    | DrSummary
+    | BehindSummary
+    | DaySummary
+    | FailoverSummary,
 ) -> dict[str, Any]:
     """A summary as JSON has it."""
     content = {name: getattr(summary, name) for name in summary.__slots__}

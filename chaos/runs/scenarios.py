@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from chaos.clients.load import SYMBOLS
 from chaos.faults.catalog import FAULTS
-from chaos.faults.fault import Bent, Broken, Fault, Step, nothing, restart
+from chaos.faults.fault import ExpectationFailed, Fault, FaultContext, Step, nothing, restart
 from chaos.rig.other_build import OTHER_VERSION
 from chaos.rig.process import SERVE
 from exchange.client import AsyncClient, ClientError
@@ -40,11 +40,11 @@ class Scenario(NamedTuple):
     faults: tuple[Fault, ...]
 
 
-def _operator(bent: Bent) -> AsyncClient:
+def _operator(bent: FaultContext) -> AsyncClient:
     return bent.cluster.operator(CLIENT_S)
 
 
-async def _other_build(bent: Bent) -> None:
+async def _other_build(bent: FaultContext) -> None:
     """The standby comes back as another build: it must not count, and trading goes on."""
     standby = bent.cluster.processes[bent.standby]
     standby.kill()
@@ -54,14 +54,14 @@ async def _other_build(bent: Bent) -> None:
     await asyncio.sleep(OTHER_BUILD_S)
     view = await bent.cluster.look()
     if bent.standby in view.in_sync:
-        raise Broken(f"{bent.standby} of another build is in sync")
+        raise ExpectationFailed(f"{bent.standby} of another build is in sync")
     if view.primary != bent.view.primary:
-        raise Broken(f"{bent.view.primary} led, now {view.primary!r}")
+        raise ExpectationFailed(f"{bent.view.primary} led, now {view.primary!r}")
     if OTHER_VERSION not in told:
-        raise Broken(f"nobody names the version {OTHER_VERSION}: {told!r}")
+        raise ExpectationFailed(f"nobody names the version {OTHER_VERSION}: {told!r}")
 
 
-async def _refusal_of(bent: Bent) -> str:
+async def _refusal_of(bent: FaultContext) -> str:
     """What primary and standby say of each other once they have met; "" = nothing in time."""
     loop = asyncio.get_running_loop()
     deadline = loop.time() + MEET_S
@@ -74,14 +74,14 @@ async def _refusal_of(bent: Bent) -> str:
     return ""
 
 
-async def _right_build(bent: Bent) -> None:
+async def _right_build(bent: FaultContext) -> None:
     standby = bent.cluster.processes[bent.standby]
     standby.kill()
     standby.serve_with(SERVE)
     standby.start()
 
 
-async def _auction_storm(bent: Bent) -> None:
+async def _auction_storm(bent: FaultContext) -> None:
     """A call auction under a storm of orders and cancels; the primary dies in the middle of it."""
     async with _operator(bent) as operator:
         await operator.set_phase(SYMBOLS[1], Phase.VOLATILITY_AUCTION)
@@ -91,10 +91,10 @@ async def _auction_storm(bent: Bent) -> None:
         await operator.set_phase(SYMBOLS[1], Phase.CONTINUOUS)
         state = await operator.trading_state(SYMBOLS[1])
     if state.phase != Phase.CONTINUOUS.value:
-        raise Broken(f"{SYMBOLS[1]} is in phase {state.phase} after the auction")
+        raise ExpectationFailed(f"{SYMBOLS[1]} is in phase {state.phase} after the auction")
 
 
-async def _rolling_restart(bent: Bent) -> None:
+async def _rolling_restart(bent: FaultContext) -> None:
     """Node by node, as for a new release; the primary hands over before its turn."""
     order = ["dr", "arbiter", bent.standby]
     for name in order:
@@ -104,24 +104,24 @@ async def _rolling_restart(bent: Bent) -> None:
     await _stop_and_start(bent, bent.view.primary)
 
 
-async def _stop_and_start(bent: Bent, name: str) -> None:
+async def _stop_and_start(bent: FaultContext, name: str) -> None:
     process = bent.cluster.processes[name]
     status = await asyncio.to_thread(process.stop)
     if status:
-        raise Broken(f"{name} ended with status {status}: {process.last_output()}")
+        raise ExpectationFailed(f"{name} ended with status {status}: {process.last_output()}")
     process.start()
     await bent.cluster.wait_whole()
 
 
-async def _stop_all(bent: Bent) -> None:
+async def _stop_all(bent: FaultContext) -> None:
     """The end of the day: every node is stopped in good order, and started the next morning."""
     processes = bent.cluster.processes.values()
     for status in await asyncio.gather(*(asyncio.to_thread(one.stop) for one in processes)):
         if status:
-            raise Broken(f"a node ended with status {status}")
+            raise ExpectationFailed(f"a node ended with status {status}")
 
 
-async def _client_storm(bent: Bent) -> None:
+async def _client_storm(bent: FaultContext) -> None:
     """Clients that connect, read everything from the beginning and go, all at once; a failover."""
 
     async def come_and_go(number: int) -> None:
@@ -137,7 +137,7 @@ async def _client_storm(bent: Bent) -> None:
     try:
         await asyncio.wait_for(storm, CLIENT_S)
     except (ClientError, TimeoutError) as error:
-        raise Broken(f"the storm did not get through: {error!r}") from error
+        raise ExpectationFailed(f"the storm did not get through: {error!r}") from error
 
 
 async def _read_rising(reports: ResumingStream[Any]) -> None:
@@ -149,11 +149,13 @@ async def _read_rising(reports: ResumingStream[Any]) -> None:
             return  # that is all there is so far
         at = report.transact_time.ToNanoseconds()
         if report.exec_id < last_seq or at < last_time:
-            raise Broken(f"execution {report.exec_id} at {at} after {last_seq} at {last_time}")
+            raise ExpectationFailed(
+                f"execution {report.exec_id} at {at} after {last_seq} at {last_time}"
+            )
         last_seq, last_time = report.exec_id, at
 
 
-async def _throttle(bent: Bent) -> None:
+async def _throttle(bent: FaultContext) -> None:
     """The primary gets a tenth of its time; the operator moves trading away from it."""
     process = bent.cluster.processes[bent.view.primary]
 
@@ -178,7 +180,7 @@ async def _throttle(bent: Bent) -> None:
 
 
 # A node that slow may lose its place by itself before the operator's word arrives.
-async def _move_away(operator: AsyncClient, bent: Bent) -> None:
+async def _move_away(operator: AsyncClient, bent: FaultContext) -> None:
     try:
         await operator.transfer_primary(bent.standby, reason="cooling failed")
     except ClientError:

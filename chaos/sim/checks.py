@@ -24,7 +24,7 @@ from exchange.engine.port import Engine
 from exchange.model.batches.batch import EventBatch
 from exchange.model.event import Accepted, Rejected
 from exchange.model.wire.codec import BatchStatus, decode_entry_head
-from replication.protocol.greeting import GENERATION_OLD, GIVEN_UP
+from replication.protocol.handshake import GENERATION_OLD, GIVEN_UP
 from replication.register import RegisterValue
 from storage.format import GENESIS_DIGEST, next_chain_digest
 
@@ -67,7 +67,7 @@ class Acknowledged(NamedTuple):
     told: bytes
 
 
-class Checks:
+class InvariantChecks:
     """Checks the replication invariants during and after one simulated run."""
 
     def __init__(self) -> None:
@@ -87,10 +87,10 @@ class Checks:
         self.given_up = ""  # the node that was promoted, once the others go on without it
         self.is_over = False  # another generation began
 
-    def successor(self, promoted: str, disk: Disk) -> Checks:
+    def successor(self, promoted: str, disk: Disk) -> InvariantChecks:
         """The book of the generation that a DR node begins with what it holds."""
         kept = self.held_by(disk)
-        book = Checks()
+        book = InvariantChecks()
         book.copies, book.kept = self.copies, self.kept
         book.log = self.log[: kept + 1]
         book.events = {index: events for index, events in self.events.items() if index <= kept}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from chaos.sim.checks import Acknowledged, Checks
+from chaos.sim.checks import Acknowledged, InvariantChecks
 from chaos.sim.node import SimNode
 from chaos.sim.world import MS, World
 from exchange.model.batches.batch import Outcome
@@ -97,7 +97,7 @@ class Client:
         patience = world.between(100, 400) if self._tries > 1 else world.between(300, 900)
         world.after(patience * MS, lambda: self._send(number))
 
-    def _answered(self, number: int, outcome: Outcome, book: Checks | None) -> None:
+    def _answered(self, number: int, outcome: Outcome, book: InvariantChecks | None) -> None:
         order = self._order
         if order is None or order.number != number or book is None:
             return

@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Final
 from unittest.mock import patch
 
-from chaos.sim.checks import Checks, Violation
-from chaos.sim.files import CLUSTER_ID, FILES, Files, store_snapshot
+from chaos.sim.checks import InvariantChecks, Violation
+from chaos.sim.files import CLUSTER_ID, FILES, MaterializedDisk, store_snapshot
 from chaos.sim.memory_stores import MemorySnapshotStore
 from chaos.sim.network import Network
 from chaos.sim.node import SimNode
@@ -26,7 +26,7 @@ from chaos.sim.world import MS, SECOND, World
 from replication.identity import DR
 from replication.log_view import PRIMARY
 from replication.repair import directory
-from replication.repair.copies import Ask, Have, Want, answer, repair_from
+from replication.repair.copies import Ask, RepairReply, RepairRequest, answer, repair_from
 from replication.repair.directory import DirectoryRepair
 from storage import wal
 from storage.encryption.master_key import master_key
@@ -52,7 +52,7 @@ class Damage:
         *,
         network: Network,
         register: RegisterModel,
-        checks: Checks,
+        checks: InvariantChecks,
         injected: Counter[str],
     ) -> None:
         self._world, self._nodes, self._network = world, nodes, network
@@ -65,7 +65,7 @@ class Damage:
         self._patches = ExitStack()
         self._patches.enter_context(patch.object(wal, "HALF_BYTES", WAL_HALF_BYTES))
         self._patches.enter_context(patch.object(directory.log, "disabled", new=True))
-        self._files: dict[str, Files] = {}
+        self._files: dict[str, MaterializedDisk] = {}
         self._repairs: dict[str, DirectoryRepair] = {}
         self._is_active = True
         register.votes_while_down = self._repairs
@@ -167,12 +167,12 @@ class Damage:
                 self._damage(node, name)
         world.after(world.between(3_000, 9_000) * MS, self._cut_power)
 
-    def _power_off(self, node: SimNode) -> Files:
+    def _power_off(self, node: SimNode) -> MaterializedDisk:
         node.end(power=True, why="power cut")
         node.is_held = True
         # Its own generator, so that a seed's run does not depend on the bytes that LMDB wrote.
         chance = random.Random(self._world.rng.random())
-        files = Files(node.disk, self._top / node.name, self._key, chance, self._checks)
+        files = MaterializedDisk(node.disk, self._top / node.name, self._key, chance, self._checks)
         self._files[node.name] = files
         delay_ms = self._world.rng.choice((100, 100, 2_000, 4_000))
         self._world.after(self._world.between(1, delay_ms) * MS, partial(self._boot, node))
@@ -234,7 +234,7 @@ class Damage:
                     node.replica.skip_damaged(max(node.disk.damaged))
         self._world.after(REPAIR_PERIOD_NS, self._repair)
 
-    def _ask(self, asker: str, name: str, want: Want) -> Have | None:
+    def _ask(self, asker: str, name: str, want: RepairRequest) -> RepairReply | None:
         node, reaches = self._nodes[name], self._network.reaches
         if not (reaches(asker, name) and reaches(name, asker)):
             return None

@@ -33,14 +33,14 @@ class StoredSnapshot(NamedTuple):
     payload: bytes
 
 
-class Facts(NamedTuple):
+class DurableMetadata(NamedTuple):
     """A simulated disk's durable metadata: the promised epoch and the commit index."""
 
     promised: int = 0
     committed: int = 0
 
 
-class Operation(NamedTuple):
+class DiskOperation(NamedTuple):
     """A queued write to a simulated disk: `perform` when it is flushed, then `done`."""
 
     perform: Callable[[int], None]
@@ -65,7 +65,7 @@ class SimDisk:
         self.base_digest = GENESIS_DIGEST
         self.records: list[bytes] = []
         self.digests: list[bytes] = []
-        self.facts = Facts()
+        self.facts = DurableMetadata()
         self.snapshot: StoredSnapshot | None = None
         self.doubt: TailDoubt | None = None
         self.damaged: set[int] = set()
@@ -76,7 +76,7 @@ class SimDisk:
         self.fails = False
         self.on_failure: Callable[[], None] = lambda: None
         self._unsynced = 0  # records at the end that a power loss takes, if `syncs` is off
-        self._waiting: deque[Operation] = deque()
+        self._waiting: deque[DiskOperation] = deque()
         self._run = 0  # rises with every crash: what was scheduled before is void
 
     @property
@@ -133,11 +133,11 @@ class SimDisk:
             if parts == len(entries):
                 self.store(committed=max(committed, self.facts.committed))
 
-        self._submit(Operation(perform, len(entries), done))
+        self._submit(DiskOperation(perform, len(entries), done))
 
     def change(self, perform: Callable[[], None], done: Callable[[], None]) -> None:
         """Any other change, all or nothing."""
-        self._submit(Operation(lambda parts: perform() if parts else None, 1, done))
+        self._submit(DiskOperation(lambda parts: perform() if parts else None, 1, done))
 
     def store(self, **facts: int) -> None:
         """Change small facts; inside of an operation."""
@@ -226,7 +226,7 @@ class SimDisk:
         if self._waiting:
             self._start()
 
-    def _submit(self, operation: Operation) -> None:
+    def _submit(self, operation: DiskOperation) -> None:
         self._waiting.append(operation)
         if len(self._waiting) == 1:
             self._start()

@@ -13,8 +13,8 @@ from typing import Final
 from unittest.mock import patch
 
 from chaos.block_damage import KINDS, damaged, used_blocks
-from chaos.sim.checks import Checks, Violation
-from chaos.sim.disk import Facts, SimDisk, StoredSnapshot
+from chaos.sim.checks import InvariantChecks, Violation
+from chaos.sim.disk import DurableMetadata, SimDisk, StoredSnapshot
 from chaos.sim.memory_stores import MemorySnapshotStore
 from storage import journal, wal
 from storage.data_directory import DataDirectory, environment_paths
@@ -46,7 +46,7 @@ FILES: Final = {
 _PAGE_BYTES, _SECTOR_BYTES = 4096, 512
 
 
-class Files:
+class MaterializedDisk:
     """A simulated disk written out as a real data directory, as a power cut leaves it.
 
     Attributes:
@@ -54,7 +54,7 @@ class Files:
     """
 
     def __init__(
-        self, disk: SimDisk, path: Path, key: str, chance: random.Random, checks: Checks
+        self, disk: SimDisk, path: Path, key: str, chance: random.Random, checks: InvariantChecks
     ) -> None:
         self.path, self.key = path, key
         self._disk, self._chance, self._checks = disk, chance, checks
@@ -162,7 +162,7 @@ class Files:
         disk.base_digest = log.chain_digest(disk.base_index)
         disk.snapshot = StoredSnapshot(start, newest[0].chain_digest, newest[1]) if newest else None
         disk.incarnation = int(data.meta.get("incarnation") or disk.incarnation + 100)
-        disk.facts = Facts(int(data.meta.get("promised") or 0), log.committed_index)
+        disk.facts = DurableMetadata(int(data.meta.get("promised") or 0), log.committed_index)
         disk.doubt = doubt
         return True
 

@@ -20,7 +20,7 @@ from chaos.sim.run import Simulation
 from chaos.sim.world import MS, SECOND, World
 from replication.flush_probe import PERIOD_NS, FlushTimes
 from replication.protocol.hand_over import REST_NS
-from replication.protocol.health import REPORT_NS, Vitals
+from replication.protocol.health import REPORT_NS, HealthReadings
 
 REPLACED_NS, WHOLE_NS = 5 * SECOND, 20 * SECOND
 WATCHED_NS = REST_NS + 3 * SECOND
@@ -28,7 +28,7 @@ SWITCH_NS = 3 * SECOND  # the rest begins with a switch, which is seen here only
 IMPAIRMENTS = ("slow", "full", "unreached", "clock")
 
 
-class Host:
+class ImpairedHost:
     """A simulated machine with gray failures, such as a slow disk, and its health measurements."""
 
     def __init__(self, world: World, node: SimNode) -> None:
@@ -49,7 +49,7 @@ class Host:
 
     def _report(self) -> None:
         _, full, cut, wrong = (self.impairment == one for one in IMPAIRMENTS)
-        vitals = Vitals(*self._times.summary, full, not full, not cut, cut)
+        vitals = HealthReadings(*self._times.summary, full, not full, not cut, cut)
         self.node.measured(vitals, is_clock_wrong=wrong)
         self._world.after(REPORT_NS, self._report)
 
@@ -62,7 +62,9 @@ class GrayRun(Simulation):
 
     def __init__(self, seed: int, *, native: bool = False) -> None:
         super().__init__(seed, NO_MUTANT, native=native)
-        self.hosts = {name: Host(self.world, self.nodes[name]) for name in self.shape.data_nodes}
+        self.hosts = {
+            name: ImpairedHost(self.world, self.nodes[name]) for name in self.shape.data_nodes
+        }
 
     def impaired_primary(self) -> None:
         """It is replaced once, and its successor is replaced at once if its disk stalls."""
@@ -134,10 +136,10 @@ class GrayRun(Simulation):
         self.play()
 
     @property
-    def _primary(self) -> Host:
+    def _primary(self) -> ImpairedHost:
         return self.hosts[self.register.value.primary]
 
-    def _begin(self) -> Host:
+    def _begin(self) -> ImpairedHost:
         self.nemesis.stop()
         self.network.start()
         self.register.start()
@@ -172,7 +174,7 @@ class GrayRun(Simulation):
             found = {name: host.impairment for name, host in self.hosts.items()}
             raise Violation("I12", f"{otherwise}: {found}, {self.register.value}")
 
-    def _expect_successor(self, old: Host, within_ns: int = REPLACED_NS) -> None:
+    def _expect_successor(self, old: ImpairedHost, within_ns: int = REPLACED_NS) -> None:
         self._expect(lambda: self._primary is not old, within_ns, "an impaired node leads")
         self._expect(self._is_served, REPLACED_NS, "the successor does not serve")
 
@@ -186,7 +188,7 @@ class GrayRun(Simulation):
         self.world.run(self.world.now + for_ns, lambda: not is_calm())
         self._expect(is_calm, 0, "a needless change")
 
-    def _expect_slow_member(self, slow: Host) -> None:
+    def _expect_slow_member(self, slow: ImpairedHost) -> None:
         name = slow.node.name
         others = self.hosts.keys() - {name}
         wanted = others if len(others) > 1 else set(self.hosts)

@@ -26,15 +26,15 @@ from exchange.model.wire.codec import CommandRecord
 from exchange.native.loop import LOOP
 from replication.protocol import roles
 from replication.protocol.effects import Committed
-from replication.protocol.fencing import Standing
-from replication.protocol.grant import Grantor
+from replication.protocol.epoch_fencing import Standing
+from replication.protocol.follower_progress import FollowerProgress
+from replication.protocol.in_sync_set import InSyncSetManager
+from replication.protocol.log_recovery import LogRecovery
 from replication.protocol.log_stream import LogStream
-from replication.protocol.membership import Membership
 from replication.protocol.messages import Envelope, Hello
+from replication.protocol.native_grant import GrantManager
 from replication.protocol.node_state import NodeState, never
 from replication.protocol.primary import Primary
-from replication.protocol.progress import Progress
-from replication.protocol.recovery import Recovery
 from replication.protocol.replica import Replica
 from replication.protocol.takeover import Takeover
 from replication.repair import copies
@@ -79,7 +79,7 @@ class Mutant(NamedTuple):
     @property
     def needs_grants(self) -> bool:
         """Whether only a native run can show it."""
-        return self.name in MACHINE_EDITS or any(one[0] is Grantor for one in self.patches)
+        return self.name in MACHINE_EDITS or any(one[0] is GrantManager for one in self.patches)
 
     def machine(self) -> type[LOOP.ReplicationMachine]:
         """The class of the native log machine."""
@@ -145,16 +145,16 @@ def _no_higher_epoch(self: Primary, name: str, hello: Hello) -> None:
     _on_hello(self, name, structs.replace(hello, promised=0))
 
 
-def _agree_on_what_is_committed(self: LogStream, peer: Progress, hello: Hello) -> None:
+def _agree_on_what_is_committed(self: LogStream, peer: FollowerProgress, hello: Hello) -> None:
     peer.hello = hello
     peer.match = 0
     self._sync_at(peer, min(hello.committed, self._state.tail.last_index))
 
 
-_propose = Membership._propose  # noqa: SLF001 - the bug lives inside
+_propose = InSyncSetManager._propose  # noqa: SLF001 - the bug lives inside
 
 
-def _shrink_at_once(self: Membership, what: str, in_sync: dict[str, int]) -> None:
+def _shrink_at_once(self: InSyncSetManager, what: str, in_sync: dict[str, int]) -> None:
     state = self._state
     shrinks = len(in_sync) < len(state.register.in_sync)
     _propose(self, what, in_sync)
@@ -188,7 +188,7 @@ _NO_MEMORY = tuple(
     (module, "answer_repeat", _never_a_repeat) for module in (new_order, cancel, replace)
 )
 
-_review, _why_not = Grantor.review, Grantor.why_not
+_review, _why_not = GrantManager.review, GrantManager.why_not
 
 
 # Several recalls guard a promise and a proposal, and any one of them is enough. These two mutants
@@ -200,15 +200,15 @@ def _no_recall_within(where: type, method: str) -> tuple[Patch, ...]:
         with patch.object(self._state, "recall", never):
             original(self, *arguments)
 
-    def why_not(self: Grantor) -> str:
+    def why_not(self: GrantManager) -> str:
         why = _why_not(self)
         is_pending = self.is_granted and self._state.change.pending is not None
         return "" if is_pending or why == "a node is joining" else why
 
-    return (where, method, unguarded), (Grantor, "why_not", why_not)
+    return (where, method, unguarded), (GrantManager, "why_not", why_not)
 
 
-def _only_the_lease_is_renewed(self: Grantor) -> None:
+def _only_the_lease_is_renewed(self: GrantManager) -> None:
     _review(self)
     if self._machine and not self._roles.primary:
         self._machine.renew(0, 0, 0)
@@ -294,7 +294,7 @@ MUTANTS: dict[str, Mutant] = {
         Mutant(
             "shrink-at-once",
             "a member is left out before the register has committed it",
-            ((Membership, "_propose", _shrink_at_once),),
+            ((InSyncSetManager, "_propose", _shrink_at_once),),
             provoked_by="split pair",
         ),
         Mutant(
@@ -322,7 +322,7 @@ MUTANTS: dict[str, Mutant] = {
         Mutant(
             "leads-in-doubt",
             "a node that cannot prove its tail whole leads without hearing another copy",
-            ((Recovery, "obstacle", lambda _: ""),),
+            ((LogRecovery, "obstacle", lambda _: ""),),
             first_seed=DAMAGE_SEEDS.start,
         ),
         Mutant(
@@ -345,12 +345,12 @@ MUTANTS: dict[str, Mutant] = {
         Mutant(
             "grant-outlasts-proposal",
             "a primary's machine goes on committing without a joiner that was proposed",
-            _no_recall_within(Membership, "_propose_join"),
+            _no_recall_within(InSyncSetManager, "_propose_join"),
         ),
         Mutant(
             "grant-not-renewed",
             "a standby's machine does not learn what its Acks repeat",
-            ((Grantor, "review", _only_the_lease_is_renewed),),
+            ((GrantManager, "review", _only_the_lease_is_renewed),),
         ),
         *(Mutant(name, f"{new!r} for {old!r}") for name, (old, new) in MACHINE_EDITS.items()),
     )

@@ -12,12 +12,12 @@ from typing import Protocol
 
 from chaos.sim.checks import Violation
 from chaos.sim.disk import SimDisk
-from chaos.sim.shadow import Input, Shadow
+from chaos.sim.shadow import Input, ShadowReplica
 from chaos.sim.world import MS, World
 from exchange.native.loop import LOOP
 from exchange.sequencer.sequencer import Draft
-from replication.protocol.grant import Advance, Grant
 from replication.protocol.messages import decode
+from replication.protocol.native_grant import GrantProgress, NativeGrant
 from replication.protocol.replica import Replica
 
 HELD_UP_NS = 5 * MS
@@ -67,10 +67,10 @@ class SimLoop:
     """The replica's `Machine`."""
 
     def __init__(
-        self, world: World, host: Host, machine: LOOP.ReplicationMachine, grant: Grant
+        self, world: World, host: Host, machine: LOOP.ReplicationMachine, grant: NativeGrant
     ) -> None:
         self._world, self._host, self._machine, self.grant = world, host, machine, grant
-        self.shadow = Shadow(host.replica, host.disk, grant)
+        self.shadow = ShadowReplica(host.replica, host.disk, grant)
         self.is_on = True
         self.renew = machine.renew
         self._epoch = host.replica.role.epoch
@@ -79,12 +79,12 @@ class SimLoop:
         self._flushing_since: int | None = None
         machine.begin(grant)
 
-    def take(self) -> Advance:
+    def take(self) -> GrantProgress:
         """The machine's progress."""
         since = self._flushing_since
         if since is not None and self._world.now - since > HELD_UP_NS:
             self._read_links()
-        return Advance(*self._machine.take_progress())
+        return GrantProgress(*self._machine.take_progress())
 
     def end(self, why: str, /) -> None:
         """End the grant. The thread may get to the lock first."""

@@ -20,7 +20,7 @@ from chaos.sim.world import MS, US
 from exchange.native.loop import LOOP
 from replication.protocol import effects as e
 from replication.protocol import messages as m
-from replication.protocol.grant import Grant
+from replication.protocol.native_grant import NativeGrant
 
 NATIVE_COMMITS = "entries committed natively"
 
@@ -32,7 +32,13 @@ WRONG_FRAME_PERCENT = 1
 TAKEOVER_PERCENT = 20
 """Of a standby's ticks during a flush under a grant, when an Ack could follow the promise."""
 
-NEVER_UNDER_A_GRANT = (e.Promise, e.CompareAndSet, e.Append, e.Truncate, e.InstallSnapshot)
+NEVER_UNDER_A_GRANT = (
+    e.StorePromise,
+    e.CompareAndSet,
+    e.WriteEntries,
+    e.TruncateLog,
+    e.InstallSnapshot,
+)
 
 
 class NativeNode(SimNode):
@@ -154,7 +160,7 @@ class NativeNode(SimNode):
             self.soon(self._give)
 
     def _give(self) -> None:
-        def start(grant: Grant) -> SimLoop:
+        def start(grant: NativeGrant) -> SimLoop:
             self._world.note(f"{self.name} grants after {grant.last_index}")
             self.figures["grants"] += 1
             self._loop = SimLoop(self._world, self, self._make_machine(), grant)
@@ -167,7 +173,7 @@ class NativeNode(SimNode):
     def _perform(self, effect: e.Effect, led_by: int = -1) -> None:
         if self._serving and isinstance(effect, NEVER_UNDER_A_GRANT):
             raise Violation("I16", f"{self.name}: {effect} while the machine goes on")
-        if isinstance(effect, e.Send):
+        if isinstance(effect, e.SendMessage):
             link = self._network.link_of(self.name, effect.peer)
             self._outbox.append((effect.peer, link, m.encode(effect.envelope)))
             self.soon(lambda: self.send(*self._outbox.popleft()))

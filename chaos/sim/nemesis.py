@@ -10,11 +10,11 @@ from collections import Counter
 from collections.abc import Callable
 from functools import partial
 
-from chaos.sim.checks import Checks
+from chaos.sim.checks import InvariantChecks
 from chaos.sim.network import Network
 from chaos.sim.node import SimNode
 from chaos.sim.register_model import RegisterModel
-from chaos.sim.shape import DAMAGE_SEEDS, Shape
+from chaos.sim.shape import DAMAGE_SEEDS, RunShape
 from chaos.sim.world import MS, SECOND, World
 from replication.identity import ARBITER
 
@@ -28,12 +28,12 @@ class Nemesis:
     def __init__(
         self,
         world: World,
-        shape: Shape,
+        shape: RunShape,
         nodes: dict[str, SimNode],
         *,
         network: Network,
         register: RegisterModel,
-        checks: Checks,
+        checks: InvariantChecks,
         favourite: str = "",
     ) -> None:
         self._world = world
@@ -77,7 +77,7 @@ class Nemesis:
         ]
 
     def turn_to(
-        self, register: RegisterModel, checks: Checks, promoted: SimNode | None = None
+        self, register: RegisterModel, checks: InvariantChecks, promoted: SimNode | None = None
     ) -> None:
         """Another register counts; of a node that was promoted, the one copy must stay."""
         self._register, self._checks, self._promoted = register, checks, promoted

@@ -8,26 +8,26 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 
-from chaos.sim.checks import Checks
+from chaos.sim.checks import InvariantChecks
 from chaos.sim.disk import SimDisk, StoredSnapshot
 from chaos.sim.network import Network
 from chaos.sim.register_model import RegisterModel
-from chaos.sim.shape import Shape
-from chaos.sim.venue import Venue
+from chaos.sim.shape import RunShape
+from chaos.sim.venue import SimMarket
 from chaos.sim.world import MS, World
 from exchange.engine.port import Engine
 from exchange.model.batches.batch import Outcome
 from exchange.sequencer.sequencer import Draft
-from replication.identity import DATA, ClusterPlan, Identity
+from replication.identity import DATA, ClusterPlan, ReplicaIdentity
 from replication.log_view import PRIMARY
 from replication.protocol import effects as e
-from replication.protocol.greeting import GENERATION_OLD, GIVEN_UP
-from replication.protocol.health import Vitals
-from replication.protocol.log_stream import SnapshotFacts
+from replication.protocol.handshake import GENERATION_OLD, GIVEN_UP
+from replication.protocol.health import HealthReadings
+from replication.protocol.log_stream import SnapshotDescriptor
 from replication.protocol.messages import decode, encode
-from replication.protocol.node_state import StoredFacts
+from replication.protocol.node_state import StoredReplicaState
 from replication.protocol.replica import NotPrimaryError, Replica
-from replication.protocol.timing import Timing
+from replication.protocol.timing import ReplicationTiming
 from replication.register import CasOutcome, RegisterValue
 from storage.errors import CorruptionError
 
@@ -57,10 +57,10 @@ class SimNode:
         world: World,
         name: str,
         *,
-        shape: Shape,
+        shape: RunShape,
         network: Network,
         register: RegisterModel,
-        checks: Checks,
+        checks: InvariantChecks,
         make_engine: Callable[[str], Engine],
     ) -> None:
         self._world = world
@@ -124,7 +124,7 @@ class SimNode:
             self._world.note(f"{self.name} drops {len(removed)} at its start")
         snapshot = disk.snapshot
         committed = max(disk.facts.committed, snapshot.log_index if snapshot else 0)
-        identity = Identity(
+        identity = ReplicaIdentity(
             "sim", self.generation, self.name, DATA if self.is_promoted else self.kind,
             disk.incarnation, self.boot + 1_000 * disk.incarnation, "1.0.0",
         )  # fmt: skip
@@ -132,16 +132,16 @@ class SimNode:
             identity,
             self.plan,
             disk,
-            StoredFacts(disk.facts.promised, committed),
+            StoredReplicaState(disk.facts.promised, committed),
             self.now(),
-            timing=Timing(commit_note=COMMIT_NOTE_NS),
+            timing=ReplicationTiming(commit_note=COMMIT_NOTE_NS),
             chance=self._chance,
             digest_every=DIGEST_EVERY,
             snapshot_gap=30,
             doubt=disk.doubt,
         )
         engine = self._make_engine(self.name)
-        self.venue = Venue(engine, self.name)
+        self.venue = SimMarket(engine, self.name)
         if snapshot is not None:
             engine.restore(snapshot.payload)
             self._offer(snapshot)
@@ -190,7 +190,7 @@ class SimNode:
         if self.is_up:
             self._input(self.replica.on_plan(self.now(), plan))
 
-    def measured(self, vitals: Vitals, *, is_clock_wrong: bool) -> None:
+    def measured(self, vitals: HealthReadings, *, is_clock_wrong: bool) -> None:
         """Its shell has looked at disk, gateways and clock."""
         if self.is_up and self.paused_until <= self._world.now:
             effects = self.replica.on_clock(
@@ -300,7 +300,7 @@ class SimNode:
     def _marked(self, effects: list[e.Effect]) -> list[tuple[e.Effect, int]]:
         marked = []
         for effect in effects:
-            if isinstance(effect, e.Role):
+            if isinstance(effect, e.RoleChanged):
                 self._said_role = effect.role
             leads = self._said_role == PRIMARY
             marked.append((effect, self.replica.register.version if leads else -1))
@@ -308,22 +308,22 @@ class SimNode:
 
     def _perform(self, effect: e.Effect, led_by: int = -1) -> None:
         match effect:
-            case e.Send():
+            case e.SendMessage():
                 link = self._network.link_of(self.name, effect.peer)
                 self._network.send(self.name, effect.peer, link, encode(effect.envelope))
-            case e.Append():
+            case e.WriteEntries():
                 self._write(effect.entries, effect.committed)
             case e.Committed():
                 if led_by >= 0:
                     self.checks.committed(self.name, effect.index, led_by)
                 self.apply_up_to(effect.index)
-            case e.Promise() | e.Truncate() | e.InstallSnapshot():
+            case e.StorePromise() | e.TruncateLog() | e.InstallSnapshot():
                 self._barrier_of(effect)
             case e.CompareAndSet():
                 self.register.compare_and_set(
                     self, self.boot, effect.token, effect.expected_version, effect.new
                 )
-            case e.Role():
+            case e.RoleChanged():
                 self._world.note(f"{self.name} is {effect.role} {effect.epoch}")
                 self._take_role(effect)
             case e.NewGeneration():
@@ -331,9 +331,9 @@ class SimNode:
                 self.on_promoted(effect.value)
             case e.ClearDoubt():
                 self.disk.doubt = None
-            case e.Hold():
+            case e.HoldSequencing():
                 self.venue.may_draft = not effect.on
-            case e.Halt():
+            case e.HaltNode():
                 self.halted = effect.code
                 self.is_held = effect.code in {GENERATION_OLD, GIVEN_UP}
                 self.checks.halted(self.name, effect.code, effect.text)
@@ -349,7 +349,7 @@ class SimNode:
             case _:
                 pass  # Membership, Answer, Alarm: for people
 
-    def _take_role(self, role: e.Role) -> None:
+    def _take_role(self, role: e.RoleChanged) -> None:
         if role.role == PRIMARY:
             self.venue.lead(role.epoch, self.replica.last_index)
             self.checks.leads(self.name, role.epoch)
@@ -392,11 +392,11 @@ class SimNode:
     # Performs a barrier on the disk; returns the report for the replica.
     def _change(self, effect: e.Effect) -> Callable[[], list[e.Effect]]:
         replica = self.replica
-        if isinstance(effect, e.Promise):
+        if isinstance(effect, e.StorePromise):
             if self.promise_is_durable:
                 self.disk.store(promised=effect.epoch)
             return list
-        if isinstance(effect, e.Truncate):
+        if isinstance(effect, e.TruncateLog):
             removed = self.disk.cut(effect.first_removed)
             self.checks.truncated(self.name, effect.first_removed, removed)
             return lambda: replica.on_truncated(self.now(), effect.first_removed)
@@ -412,7 +412,7 @@ class SimNode:
             engine = self._make_engine(self.name)
             engine.restore(payload)
             self.checks.installed(self.name, effect.log_index, engine.events_digest())
-            self.venue = Venue(engine, self.name)
+            self.venue = SimMarket(engine, self.name)
             self._commit_to = effect.log_index
             self._offer(snapshot)
             return replica.on_installed(self.now(), effect.log_index, effect.chain_digest)
@@ -471,7 +471,7 @@ class SimNode:
 
     def _offer(self, snapshot: StoredSnapshot) -> None:
         count = max(1, -(-len(snapshot.payload) // CHUNK_BYTES))
-        facts = SnapshotFacts(snapshot.log_index, snapshot.chain_digest, count, b"sim")
+        facts = SnapshotDescriptor(snapshot.log_index, snapshot.chain_digest, count, b"sim")
         self._input(self.replica.on_snapshot(self.now(), facts))
 
     def _read(self, effect: e.ReadEntries | e.ReadChunk) -> None:

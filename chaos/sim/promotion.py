@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from chaos.sim.checks import Checks, Violation
+from chaos.sim.checks import InvariantChecks, Violation
 from chaos.sim.disk import SimDisk
 from chaos.sim.nemesis import Nemesis
 from chaos.sim.network import KEEPALIVE_NS, Network
@@ -18,8 +18,8 @@ from chaos.sim.world import MS, SECOND, World
 from exchange.model.wire.codec import decode_entry_head
 from replication.identity import ClusterPlan
 from replication.log_view import PRIMARY
-from replication.protocol.greeting import GENERATION_OLD, GIVEN_UP
-from replication.protocol.leaderless import PATIENCE
+from replication.protocol.handshake import GENERATION_OLD, GIVEN_UP
+from replication.protocol.no_primary_alarm import NO_PRIMARY_AFTER_NS
 from replication.register import CasOutcome, RegisterValue
 
 AFTERMATH_NS = 16 * SECOND
@@ -101,7 +101,7 @@ class Promotion:
         spare: SimNode,
         network: Network,
         register: RegisterModel,
-        checks: Checks,
+        checks: InvariantChecks,
         nemesis: Nemesis,
     ) -> None:
         self._world = world
@@ -277,7 +277,7 @@ class Promotion:
                     node.end(power=True, why="its log is the wrong one")
                     node.wipe()
                     node.start()
-        self._world.after(PATIENCE, self._look_at_alarms)
+        self._world.after(NO_PRIMARY_AFTER_NS, self._look_at_alarms)
 
     # What the node told is an upper bound for what was committed when it last heard a primary. A
     # word may have been under way for as long as a connection lives.

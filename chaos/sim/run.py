@@ -10,7 +10,7 @@ from functools import partial
 from typing import NamedTuple
 
 from chaos.sim import shape as shapes
-from chaos.sim.checks import Checks, Violation
+from chaos.sim.checks import InvariantChecks, Violation
 from chaos.sim.clients import Client
 from chaos.sim.damage import Damage
 from chaos.sim.mutants import MUTANTS, NO_MUTANT, Mutant
@@ -94,7 +94,7 @@ class Simulation:
         self.world = world = World(seed)
         has_promotion = seed >= shapes.PROMOTION_SEEDS
         self.shape = shapes.draw(world, needs_dr=has_promotion)
-        self.checks = Checks()
+        self.checks = InvariantChecks()
         self.network = Network(world)
         self.register = RegisterModel(world, self.network)
         self.checks.register = self.register.history

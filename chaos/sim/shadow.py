@@ -8,22 +8,22 @@ from typing import Any
 
 from chaos.sim.checks import Violation
 from replication.protocol import effects as e
-from replication.protocol.grant import Grant
+from replication.protocol.log_tail import JournalView
 from replication.protocol.messages import encode
+from replication.protocol.native_grant import NativeGrant
 from replication.protocol.node_state import never
 from replication.protocol.replica import Replica
-from replication.protocol.tail import LogView
 
 Input = Callable[[Replica], list[e.Effect]]
 
 
-class Shadow:
+class ShadowReplica:
     """A Python copy of the replica that runs beside the native log machine, to compare them.
 
     It is taken at the start of a grant.
     """
 
-    def __init__(self, replica: Replica, log: LogView, grant: Grant) -> None:
+    def __init__(self, replica: Replica, log: JournalView, grant: NativeGrant) -> None:
         state = replica._state  # noqa: SLF001
         recent = state.tail._recent  # noqa: SLF001
         given: dict[int, Any] = {id(log): log, id(state.chance): never, id(recent): copy(recent)}
@@ -38,11 +38,13 @@ class Shadow:
         """Check the machine's response to an input; None = it was to do nothing."""
         expected = []
         for effect in given(self.replica) if given else ():
-            if isinstance(effect, e.Send):
+            if isinstance(effect, e.SendMessage):
                 expected.append((effect.peer, encode(effect.envelope)))
-            elif isinstance(effect, e.Append):  # a follower stores this index with the entries
+            elif isinstance(
+                effect, e.WriteEntries
+            ):  # a follower stores this index with the entries
                 self._committed = effect.committed
-            elif not isinstance(effect, e.Committed | e.Alarm):
+            elif not isinstance(effect, e.Committed | e.SetAlarm):
                 raise Violation("I16", f"{self._name}: the machine took what causes {effect}")
         if self._leads:
             self._committed = self.replica.committed_index

@@ -18,7 +18,7 @@ DAMAGE_SEEDS = range(70_000_000, 80_000_000)
 """These seeds damage the stored files (`damage.py`)."""
 
 
-class Shape(NamedTuple):
+class RunShape(NamedTuple):
     """The nodes, settings and fault rate that a seed selects for the replication simulator.
 
     Attributes:
@@ -41,7 +41,7 @@ class Shape(NamedTuple):
         return self.plan.data_nodes()
 
 
-def draw(world: World, *, needs_dr: bool = False) -> Shape:
+def draw(world: World, *, needs_dr: bool = False) -> RunShape:
     """The shape of a seed; with a DR node where its story needs one."""
     names = ["a", "b", "c"] if world.odds(25) else ["a", "b"]
     nodes = [PeerPlan(name, DATA) for name in names]
@@ -50,7 +50,7 @@ def draw(world: World, *, needs_dr: bool = False) -> Shape:
     if world.seed in RECONFIGURATION_SEEDS:
         nodes += [PeerPlan("e", DR), PeerPlan("r", REPLICA)]
     mode = world.rng.choice(("continue", "continue", "continue", "spare", "pause"))
-    return Shape(
+    return RunShape(
         plan=ClusterPlan(tuple(nodes), mode),
         snapshot_every=world.rng.choice((25, 40, 1_000)),
         serves_by_lease=world.odds(50),

@@ -16,13 +16,13 @@ from exchange.model.command import CreateInstrument, CreateMember, EpochStarted,
 from exchange.model.enums import AssetClass, StpMode
 from exchange.model.market.instrument import Instrument
 from exchange.model.wire.codec import BatchStatus, encode_command
-from exchange.sequencer.sequencer import Bounds, Draft, Sequencer
+from exchange.sequencer.sequencer import Draft, QueueLimits, Sequencer
 from exchange.sequencer.submission import Submission
 
 WINDOW_ENTRIES = 8
 MEMBERS = 3
 
-BOUNDS = Bounds(entry_commands=64, pending_commands=256)
+BOUNDS = QueueLimits(entry_commands=64, pending_commands=256)
 
 LISTING = Instrument(
     instrument_id=0,
@@ -52,7 +52,7 @@ class Applied(NamedTuple):
     draft: Draft | None
 
 
-class Venue:
+class SimMarket:
     """The matching engine of a simulated node and, while that leads, its sequencer."""
 
     def __init__(self, engine: Engine, node: str) -> None:

@@ -24,7 +24,7 @@ OUCH_DECIMALS = 4
 OUCH_STATE, OUCH_SYMBOL = 65, 8
 
 
-class Terms(NamedTuple):
+class BenchOrder(NamedTuple):
     """The immediate-or-cancel buy order that `exchange bench` sends again and again.
 
     `qty` is in base units, and the texts are in displayed units.
@@ -36,7 +36,7 @@ class Terms(NamedTuple):
     price_text: str
 
 
-class Gateway(NamedTuple):
+class GatewayAddress(NamedTuple):
     """The protocol, address and TLS context that `exchange bench` connects to.
 
     `comp_id` is the FIX gateway's CompID.
@@ -54,13 +54,13 @@ def traded(order: object) -> click.ClickException:
     return click.ClickException(f"stopped: order {order} traded; give a lower --price")
 
 
-class WireSession(ABC):
+class BenchSession(ABC):
     """One OUCH, FIX or REST connection over which `exchange bench` sends its orders.
 
     Each order gets one final answer, in the order of sending.
     """
 
-    def __init__(self, gateway: Gateway, terms: Terms, login: str, number: int) -> None:
+    def __init__(self, gateway: GatewayAddress, terms: BenchOrder, login: str, number: int) -> None:
         self._gateway, self._terms, self._login, self._number = gateway, terms, login, number
         self._waiting: deque[asyncio.Future[str]] = deque()
         self._error: Exception | None = None
@@ -135,7 +135,7 @@ class WireSession(ABC):
         """Read a message: a refusal's reason, "" for another final answer, else None."""
 
 
-class Ouch(WireSession):
+class OuchBenchSession(BenchSession):
     """An OUCH session that sends the orders of `exchange bench`.
 
     `login` is KEY:SECRET, or in open mode a member's name.
@@ -180,7 +180,7 @@ class Ouch(WireSession):
         return is_dead or body.startswith(b"SC")
 
 
-class Fix(WireSession):
+class FixBenchSession(BenchSession):
     """A FIX session that sends the orders of `exchange bench`.
 
     Its SenderCompID is the same in every run, so that runs do not pile up sessions.
@@ -226,7 +226,7 @@ class Fix(WireSession):
         return tags.get("150") in {"4", "C"}
 
 
-class Rest(WireSession):
+class RestBenchSession(BenchSession):
     """An HTTP connection that sends the orders of `exchange bench` as pipelined REST requests."""
 
     def _logon(self) -> bytes:
@@ -253,7 +253,11 @@ class Rest(WireSession):
         return ""
 
 
-SESSIONS: dict[str, type[WireSession]] = {"ouch": Ouch, "fix": Fix, "rest": Rest}
+SESSIONS: dict[str, type[BenchSession]] = {
+    "ouch": OuchBenchSession,
+    "fix": FixBenchSession,
+    "rest": RestBenchSession,
+}
 
 
 def soup_packet(body: bytes) -> bytes:

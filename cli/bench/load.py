@@ -36,7 +36,7 @@ Send = Callable[[list[str]], Awaitable[list[str]]]
 """Sends a message with an order for each id. Returns why each was refused; "" if it was not."""
 
 
-class Step(NamedTuple):
+class RateResult(NamedTuple):
     """The throughput and latency that `exchange bench` measured at one rate, in orders a second.
 
     Attributes:
@@ -90,7 +90,7 @@ def grpc_sender(session: OrderSession, order: NewOrder) -> Send:
     return send
 
 
-class Load:
+class LoadGenerator:
     """The load generator of `exchange bench`: sends orders at given rates, round-robin by session.
 
     `observer` reads the services' lag.
@@ -104,7 +104,7 @@ class Load:
 
     async def measure(
         self, rates: Sequence[int], seconds: float, sustain_s: float | None
-    ) -> AsyncIterator[Step]:
+    ) -> AsyncIterator[RateResult]:
         """One step for each rate, until the exchange or this client falls behind.
 
         With `sustain_s`, the rates that kept up are then tried for so long, from the highest down.
@@ -131,7 +131,7 @@ class Load:
                     "and the account's funds"
                 )
 
-    async def _step(self, rate: int, seconds: float) -> Step:
+    async def _step(self, rate: int, seconds: float) -> RateResult:
         size, refused = math.ceil(rate / MESSAGES_PER_S) if self._batches else 1, 0
         count, turns, watch = (
             math.ceil(rate * seconds / size),
@@ -161,14 +161,16 @@ class Load:
         achieved, lags = round((count * size - refused) / elapsed_s), watch.lags_s().values()
         lag_ms, behind = round(max(lags) * 1000) if lags else None, " ".join(watch.behind())
         kept_up = achieved >= SUSTAINED * rate and p99 < P99_US_MAX and not (refused or behind)
-        return Step(rate, achieved, refused, p50, p90, p99, most, seconds, lag_ms, behind, kept_up)
+        return RateResult(
+            rate, achieved, refused, p50, p90, p99, most, seconds, lag_ms, behind, kept_up
+        )
 
     async def _sample(self, watch: LagWatch) -> None:
         status, services = await asyncio.gather(self._observer.status(), self._observer.services())
         watch.add(time.monotonic(), status.last_seq, services)
 
 
-def verdict(last: Step, sustain_s: float) -> str:
+def verdict(last: RateResult, sustain_s: float) -> str:
     """The sustained rate, given the last step of a run."""
     if not last.kept_up:
         return "none of the rates was sustained"

@@ -30,7 +30,7 @@ REPLACES = 4
 """Of each quote, between its entry and its cancel."""
 
 
-class Request(NamedTuple):
+class MakerRequest(NamedTuple):
     """A new order, replace or cancel of the benchmark's market maker mix, in any protocol.
 
     `target` is the order that a replace or cancel names.
@@ -43,11 +43,11 @@ class Request(NamedTuple):
     price: int
 
 
-Ask = Callable[[Request], Awaitable[str]]
+Ask = Callable[[MakerRequest], Awaitable[str]]
 """Sends a request. Returns why it was refused; "" if it was not."""
 
 
-class Market:
+class MakerMixMarket:
     """The instrument, quantity, prices and client order ids of one market maker benchmark."""
 
     def __init__(self, listed: Instrument, middle: int) -> None:
@@ -71,7 +71,7 @@ def tick_at(listed: Instrument, price: int) -> int:
     return (ticks or [listed.tick_size])[-1]
 
 
-async def empty_market(client: AsyncClient, symbol: str, price: str | None) -> Market:
+async def empty_market(client: AsyncClient, symbol: str, price: str | None) -> MakerMixMarket:
     """The market around `price`, or the reference price. Raises unless the book is empty."""
     listed, book = await client.get_instrument(symbol), await client.order_book(symbol, depth=1)
     if book.bids or book.asks:
@@ -82,7 +82,7 @@ async def empty_market(client: AsyncClient, symbol: str, price: str | None) -> M
     if price is None and not reference:
         raise click.ClickException(f"{symbol} has no reference price; give --price")
     middle = reference - reference % tick_at(listed, reference)
-    market = Market(listed, middle if price is None else PriceScale.of(listed).units(price))
+    market = MakerMixMarket(listed, middle if price is None else PriceScale.of(listed).units(price))
     if market.quote_prices(buys=True)[-1] <= 0:
         raise click.ClickException(
             f"{LEVELS} bids do not fit below {market.scale.text(market.middle)}; "
@@ -91,7 +91,7 @@ async def empty_market(client: AsyncClient, symbol: str, price: str | None) -> M
     return market
 
 
-async def cancel_leftovers(client: AsyncClient, market: Market) -> None:
+async def cancel_leftovers(client: AsyncClient, market: MakerMixMarket) -> None:
     """Cancel the run's open orders of one member, since a venue may keep them after a logout."""
     orders = await client.list_orders(symbol=market.listed.symbol, live_only=True)
     cancels = [cancel_order(order_id=one.order_id) for one in orders if market.run in one.cl_ord_id]
@@ -113,10 +113,10 @@ class _Quote(NamedTuple):
     replaces_left: int = 0
 
 
-class Maker:
+class BenchMaker:
     """Generates one session's market maker mix for `exchange bench`, with quotes on one side."""
 
-    def __init__(self, market: Market, ask: Ask, *, buys: bool) -> None:
+    def __init__(self, market: MakerMixMarket, ask: Ask, *, buys: bool) -> None:
         self._market, self._ask, self._buys = market, ask, buys
         self._prices, self._sent = market.quote_prices(buys=buys), itertools.count()
         self._random = random.Random(0)
@@ -133,10 +133,10 @@ class Maker:
 
     async def _next(self, new_id: str) -> str:
         if next(self._sent) % TRADE_EVERY == 0:
-            return await self._ask(Request("new", new_id, "", self._buys, self._market.middle))
+            return await self._ask(MakerRequest("new", new_id, "", self._buys, self._market.middle))
         quote = await self._idle.get()
         price = self._random.choice([one for one in self._prices if one != quote.price])
-        request = Request("new", new_id, quote.cl_ord_id, self._buys, price)
+        request = MakerRequest("new", new_id, quote.cl_ord_id, self._buys, price)
         if not quote.cl_ord_id:
             after = _Quote(new_id, price, quote.replaces_left)
         elif quote.replaces_left:

@@ -8,8 +8,14 @@ from functools import cached_property
 
 import click
 
-from cli.bench.gateways import OUCH_DECIMALS, Fix, Ouch, fix_time, soup_packet
-from cli.bench.maker import Ask, Market, Request
+from cli.bench.gateways import (
+    OUCH_DECIMALS,
+    FixBenchSession,
+    OuchBenchSession,
+    fix_time,
+    soup_packet,
+)
+from cli.bench.maker import Ask, MakerMixMarket, MakerRequest
 from exchange.api.v1.common_pb2 import REJECT_REASON_TOO_LATE, REJECT_REASON_UNKNOWN_ORDER
 from exchange.client import cancel_order, new_order, replace_order
 from exchange.client.orders.commands import Command
@@ -27,11 +33,11 @@ def _disturbed(order: object) -> click.ClickException:
     )
 
 
-def grpc_asker(session: OrderSession, market: Market) -> Ask:
+def grpc_asker(session: OrderSession, market: MakerMixMarket) -> Ask:
     """A function that sends each request of the mix in a gRPC message of its own."""
     symbol, scale = market.listed.symbol, market.scale
 
-    def command(request: Request) -> Command:
+    def command(request: MakerRequest) -> Command:
         kind, new_id, target, buys, price = request
         if kind == "cancel":
             return cancel_order(target, cl_ord_id=new_id)
@@ -40,7 +46,7 @@ def grpc_asker(session: OrderSession, market: Market) -> Ask:
         side = "buy" if buys else "sell"
         return new_order(symbol, side, market.qty, price, cl_ord_id=new_id, scale=scale)
 
-    async def ask(request: Request) -> str:
+    async def ask(request: MakerRequest) -> str:
         (result,) = await session.send([command(request)])
         if not result.reports:
             return result.fault.message
@@ -52,13 +58,13 @@ def grpc_asker(session: OrderSession, market: Market) -> Ask:
     return ask
 
 
-class OuchMaker(Ouch):
+class OuchMaker(OuchBenchSession):
     """An OUCH session that sends the market maker mix of `exchange bench`.
 
     The price of its terms is the middle price.
     """
 
-    async def ask(self, market: Market, request: Request) -> str:
+    async def ask(self, market: MakerMixMarket, request: MakerRequest) -> str:
         """Send a request. Returns why it was refused; "" if it was not."""
         token, target = request.cl_ord_id.ljust(14).encode(), request.target.ljust(14).encode()
         price = self._price(market.scale.text(request.price))
@@ -79,7 +85,7 @@ class OuchMaker(Ouch):
         return kind in {b"SA", b"SU", b"SC"}
 
 
-class FixMaker(Fix):
+class FixMaker(FixBenchSession):
     """A FIX session that sends the market maker mix of `exchange bench`.
 
     The price of its terms is the middle price.
@@ -91,7 +97,7 @@ class FixMaker(Fix):
     def _unanswered(self) -> set[str]:
         return set()
 
-    async def ask(self, market: Market, request: Request) -> str:
+    async def ask(self, market: MakerMixMarket, request: MakerRequest) -> str:
         """Send a request. Returns why it was refused; "" if it was not."""
         kind, new_id, target, buys, price = request
         tags = {11: new_id, 41: target, 55: self._terms.symbol, 54: "1" if buys else "2"}

@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from html import escape
 
-from cli.bench.load import Step
+from cli.bench.load import RateResult
 
 LEFT, RIGHT, TOP, BOTTOM = 80, 640, 40, 320
 SIZE = 'width="720" height="370"'
@@ -28,7 +28,7 @@ class _Axis:
         return round(self._start + (math.log10(max(value, 1)) - self._low) * self._decade)
 
 
-def plot(title: str, steps: Sequence[Step]) -> str:
+def plot(title: str, steps: Sequence[RateResult]) -> str:
     """The SVG text of the plot, with a line for each percentile."""
     x = _Axis([step.rate for step in steps], LEFT, RIGHT)
     y = _Axis([us for step in steps for us in (step.p50_us, step.p99_us)], BOTTOM, TOP)

@@ -12,11 +12,11 @@ from typing import NamedTuple
 
 import click
 
-from cli.bench.gateways import SESSIONS, Gateway, Terms
+from cli.bench.gateways import SESSIONS, BenchOrder, GatewayAddress
 from cli.bench.load import Send, grpc_sender
-from cli.bench.maker import Ask, Maker, Market, cancel_leftovers
+from cli.bench.maker import Ask, BenchMaker, MakerMixMarket, cancel_leftovers
 from cli.bench.maker_sessions import MAKERS, grpc_asker
-from cli.framework.connection import Connection
+from cli.framework.connection import ConnectionSettings
 from exchange.api.v1.order_service_pb2 import NewOrder
 from exchange.api.v1.runtime_service_pb2 import HeartbeatRequest
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
@@ -29,7 +29,7 @@ from exchange.model.notation.decimals import decimal_text
 from exchange.model.notation.price_scale import PriceScale
 
 
-class Target(NamedTuple):
+class BenchTarget(NamedTuple):
     """The connection options of `exchange bench`: protocol, sessions, credentials and address.
 
     The sessions use the `logins` in turn.
@@ -43,7 +43,7 @@ class Target(NamedTuple):
 
 
 def logins_of(
-    keys: Path | None, connection: Connection, protocol: str | None, member: str | None
+    keys: Path | None, connection: ConnectionSettings, protocol: str | None, member: str | None
 ) -> list[str]:
     """The keys in a file, else the caller's own credentials. gRPC then needs none."""
     if keys is None:
@@ -55,7 +55,7 @@ def logins_of(
     return logins
 
 
-def check_logins(target: Target) -> None:
+def check_logins(target: BenchTarget) -> None:
     """Raise UsageError unless every session has credentials that its protocol takes."""
     if target.protocol == "ouch" and len(set(target.logins)) < target.sessions:
         raise click.UsageError(
@@ -65,7 +65,7 @@ def check_logins(target: Target) -> None:
         raise click.UsageError(f"{target.protocol} needs an API key; give --keys or --token-file")
 
 
-def check_makers(target: Target) -> None:
+def check_makers(target: BenchTarget) -> None:
     """Raise UsageError unless the options suit the market maker's mix."""
     if target.protocol not in {"grpc", *MAKERS}:
         raise click.UsageError(f"--mix maker runs over grpc, ouch or fix, not {target.protocol}")
@@ -79,8 +79,8 @@ def check_makers(target: Target) -> None:
 async def open_sessions(
     stack: AsyncExitStack,
     client: AsyncClient,
-    connection: Connection,
-    target: Target,
+    connection: ConnectionSettings,
+    target: BenchTarget,
     order: NewOrder,
 ) -> list[Send]:
     """One sender per session, open until the stack closes."""
@@ -105,9 +105,9 @@ async def open_sessions(
 async def open_makers(
     stack: AsyncExitStack,
     client: AsyncClient,
-    connection: Connection,
-    target: Target,
-    market: Market,
+    connection: ConnectionSettings,
+    target: BenchTarget,
+    market: MakerMixMarket,
 ) -> list[Send]:
     """One sender per session for the market maker's mix. Closing the stack cancels its orders."""
     logins = [target.logins[number % len(target.logins)] for number in range(target.sessions)]
@@ -136,17 +136,17 @@ async def open_makers(
             session = MAKERS[target.protocol](gateway, terms, login, number)
             await stack.enter_async_context(session.open(connection.timeout_s))
             asks.append(partial(session.ask, market))
-    return [Maker(market, ask, buys=number % 2 == 0).send for number, ask in enumerate(asks)]
+    return [BenchMaker(market, ask, buys=number % 2 == 0).send for number, ask in enumerate(asks)]
 
 
-def _terms(listed: Instrument, qty: int, price: int) -> Terms:
+def _terms(listed: Instrument, qty: int, price: int) -> BenchOrder:
     qty_text = decimal_text(qty, listed.qty_decimals)
-    return Terms(listed.symbol, qty, qty_text, PriceScale.of(listed).text(price))
+    return BenchOrder(listed.symbol, qty, qty_text, PriceScale.of(listed).text(price))
 
 
 async def _gateway(
-    client: AsyncClient, connection: Connection, target: Target, symbol: str
-) -> Gateway:
+    client: AsyncClient, connection: ConnectionSettings, target: BenchTarget, symbol: str
+) -> GatewayAddress:
     is_by_shard = target.protocol == "ouch" and not (target.address or connection.is_pinned)
     if is_by_shard and (shard := await client.shard_of(symbol)):
         connection = await replace(connection, shard=shard).pinned()
@@ -158,7 +158,7 @@ async def _gateway(
     except OperatorFault as error:
         raise click.UsageError(str(error)) from error
     tls = _tls(connection) if scheme == "https" or (connection.tls and not scheme) else None
-    return Gateway(target.protocol, host, port, tls, target.comp_id)
+    return GatewayAddress(target.protocol, host, port, tls, target.comp_id)
 
 
 async def _address(client: AsyncClient, protocol: str, symbol: str) -> str:
@@ -180,7 +180,7 @@ async def _address(client: AsyncClient, protocol: str, symbol: str) -> str:
     return found
 
 
-def _tls(connection: Connection) -> ssl.SSLContext:
+def _tls(connection: ConnectionSettings) -> ssl.SSLContext:
     files = {name: Path(path).expanduser() for name, path in connection.tls.items()}
     context = ssl.create_default_context(cafile=files.get("cacert"))
     if "cert" in files:

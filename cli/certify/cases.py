@@ -8,8 +8,8 @@ from __future__ import annotations
 import secrets
 from collections.abc import Awaitable, Callable
 
-from cli.certify.examiner import SYMBOL, Examiner, Failed, Step, check, describe
-from cli.certify.wire import Kind
+from cli.certify.examiner import SYMBOL, CaseInstruction, Examiner, Failed, check, describe
+from cli.certify.packet_decoders import Kind
 
 Case = Callable[[Examiner], Awaitable[None]]
 
@@ -23,7 +23,7 @@ def _part() -> int:
 
 async def login(exam: Examiner) -> None:
     """Log in with the printed credentials."""
-    exam.ask(Step("login", "Connect and log in."))
+    exam.ask(CaseInstruction("login", "Connect and log in."))
     await exam.see(Kind.LOGGED_IN, "accepted login")
     exam.has_logged_in = True
 
@@ -32,14 +32,14 @@ async def heartbeat(exam: Examiner) -> None:
     """Send heartbeats while idle."""
     if not exam.relay.wire.heartbeat_s:
         raise Failed("the Logon asks for no heartbeats; set HeartBtInt (108) to 1 or more")
-    exam.ask(Step("wait", "Stay idle."))
+    exam.ask(CaseInstruction("wait", "Stay idle."))
     await exam.see(Kind.HEARTBEAT, "heartbeat", exam.relay.wire.heartbeat_s)
 
 
 async def order(exam: Examiner) -> None:
     """Enter and cancel an order."""
     entered = await exam.buy(100, "99")
-    exam.ask(Step("cancel", "Cancel it."))
+    exam.ask(CaseInstruction("cancel", "Cancel it."))
     if left := (await exam.changed(entered, "cancel")).leaves_qty:
         raise Failed(f"{left} are still open")
 
@@ -50,9 +50,9 @@ async def replace(exam: Examiner) -> None:
     await exam.fill(entered, _part())
     entered = await exam.now(entered)
     text = "When it is partly filled, replace it so that 50 are open at 98.5."
-    exam.ask(Step("replace", text, SYMBOL, 50, "98.5"))
+    exam.ask(CaseInstruction("replace", text, SYMBOL, 50, "98.5"))
     check(replaced := await exam.changed(entered, "replace"), f"buy 50 {SYMBOL} at 98.5")
-    exam.ask(Step("cancel", "Cancel it."))
+    exam.ask(CaseInstruction("cancel", "Cancel it."))
     if left := (await exam.changed(replaced, "cancel under the new id")).leaves_qty:
         raise Failed(f"{left} are still open")
 
@@ -85,7 +85,9 @@ async def reconnect(exam: Examiner) -> None:
     exam.relay.is_mute = True
     await exam.fill(entered, missed)
     await exam.relay.cut()
-    exam.ask(Step("reconnect", "The connection is cut. Connect again and resume the session."))
+    exam.ask(
+        CaseInstruction("reconnect", "The connection is cut. Connect again and resume the session.")
+    )
     why = (await exam.see(Kind.LOGIN, "login")).text
     await exam.see(Kind.LOGGED_IN, "accepted login")
     if why:
@@ -112,7 +114,9 @@ async def resend(exam: Examiner) -> None:
     exam.relay.loses = Kind.ORDER
     exam.ask_to_buy(10, "97")
     await exam.until(is_lost, "order")
-    exam.ask(Step("buy", f"That order is lost. Buy 20 {SYMBOL} at 96.", SYMBOL, 20, "96"))
+    exam.ask(
+        CaseInstruction("buy", f"That order is lost. Buy 20 {SYMBOL} at 96.", SYMBOL, 20, "96")
+    )
     first = await exam.next_order()
     if describe(first) == f"buy 10 {SYMBOL} at 97":
         first = await exam.next_order()
@@ -121,7 +125,7 @@ async def resend(exam: Examiner) -> None:
 
 async def logout(exam: Examiner) -> None:
     """End the session properly."""
-    exam.ask(Step("logout", "Log out."))
+    exam.ask(CaseInstruction("logout", "Log out."))
     await exam.see(Kind.LOGOUT, "logout")
 
 

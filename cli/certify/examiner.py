@@ -7,8 +7,8 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple, TypeVar
 
-from cli.certify.relay import Relay
-from cli.certify.wire import Kind, Seen
+from cli.certify.packet_decoders import Kind, ObservedPacket
+from cli.certify.proxy import CertificationProxy
 from exchange.api.v1.common_pb2 import Order
 from exchange.client import AsyncClient
 from exchange.model.enums import Side
@@ -27,7 +27,7 @@ class Failed(Exception):
     """A certification case has failed; the text says what the member's client did not do."""
 
 
-class Step(NamedTuple):
+class CaseInstruction(NamedTuple):
     """An instruction that `exchange certify` gives the member during a case.
 
     `action` and the order's terms say the same as `text`, for a program.
@@ -47,10 +47,14 @@ class Examiner:
     """
 
     def __init__(
-        self, relay: Relay, admin: AsyncClient, counterparty: AsyncClient, timeout_s: float
+        self,
+        relay: CertificationProxy,
+        admin: AsyncClient,
+        counterparty: AsyncClient,
+        timeout_s: float,
     ) -> None:
         self.relay, self.admin, self.timeout_s = relay, admin, timeout_s
-        self.ask: Callable[[Step], None] = lambda _: None
+        self.ask: Callable[[CaseInstruction], None] = lambda _: None
         self.has_logged_in = False
         self._counterparty, self._known = counterparty, set[int]()
 
@@ -61,7 +65,7 @@ class Examiner:
         self._known = {order.order_id for order in await self._orders()}
         self.relay.seen.clear()
 
-    async def see(self, kind: Kind, what: str, timeout_s: float = 0) -> Seen:
+    async def see(self, kind: Kind, what: str, timeout_s: float = 0) -> ObservedPacket:
         """Wait for the next packet of a kind. Raises Failed at the timeout."""
         deadline = time.monotonic() + (timeout_s := timeout_s or self.timeout_s)
         while not (found := self._take(kind)):
@@ -76,7 +80,7 @@ class Examiner:
             await _pause(deadline, what, self.timeout_s)
         return found
 
-    def _take(self, kind: Kind | None) -> Seen | None:
+    def _take(self, kind: Kind | None) -> ObservedPacket | None:
         while self.relay.seen:
             if (seen := self.relay.seen.popleft()).kind == kind:
                 return seen
@@ -87,7 +91,11 @@ class Examiner:
 
     def ask_to_buy(self, qty: int, price: str, symbol: str = SYMBOL) -> None:
         """Ask for a buy order, without waiting for it."""
-        self.ask(Step("buy", f"Buy {qty} {symbol} at {price}, for the day.", symbol, qty, price))
+        self.ask(
+            CaseInstruction(
+                "buy", f"Buy {qty} {symbol} at {price}, for the day.", symbol, qty, price
+            )
+        )
 
     async def buy(self, qty: int, price: str, symbol: str = SYMBOL) -> Order:
         """Ask for an order, and check it."""
@@ -99,7 +107,7 @@ class Examiner:
         """Ask for a sale without naming the quantity, to see what the client has understood."""
         await self.cancel_all()
         text = f"When the order has ended, sell exactly what it bought, at {price}."
-        self.ask(Step("sell_bought", text, SYMBOL, 0, price))
+        self.ask(CaseInstruction("sell_bought", text, SYMBOL, 0, price))
         check(await self.next_order(), f"sell {qty} {SYMBOL} at {price}")
 
     async def next_order(self) -> Order:

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 from cli.certify.cases import CASES, Case, login
-from cli.certify.examiner import COUNTERPARTY, MEMBER, Examiner, Failed, Step
-from cli.certify.relay import Relay
-from cli.certify.wire import FixWire, OuchWire
-from cli.local.demo_setup import set_up
+from cli.certify.examiner import COUNTERPARTY, MEMBER, CaseInstruction, Examiner, Failed
+from cli.certify.packet_decoders import FixPacketDecoder, OuchPacketDecoder
+from cli.certify.proxy import CertificationProxy
+from cli.local.demo.starter_market import set_up
 from cli.local.ports import LOOPBACK
 from exchange.client import AsyncClient
 from exchange.config.node_config import NodeConfig, OuchConfig
@@ -53,7 +53,7 @@ async def certify(
 
 
 async def _run(exam: Examiner, case: Case, report: Callable[[Line], None]) -> tuple[str, str]:
-    def ask(step: Step) -> None:
+    def ask(step: CaseInstruction) -> None:
         terms = {name: value for name, value in step._asdict().items() if value}
         report({"event": "step", "case": case.__name__, **terms})
 
@@ -99,7 +99,9 @@ async def _start(
     if protocol not in host.endpoints:
         alarms = "; ".join(alarm for one in host.statuses() for alarm in one.alarms)
         raise OperatorFault(f"the test venue's {protocol} gateway did not start: {alarms}")
-    relay = Relay(FixWire() if protocol == "fix" else OuchWire(), host.endpoints[protocol])
+    relay = CertificationProxy(
+        FixPacketDecoder() if protocol == "fix" else OuchPacketDecoder(), host.endpoints[protocol]
+    )
     details = {"endpoint": await relay.start(port)}
     cleanup.push_async_callback(relay.stop)
     if protocol == "fix":

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from cli.deployment.layouts import WITH_ARBITER, Layout
+from cli.deployment.layouts import WITH_ARBITER, ClusterLayout
 from cli.deployment.log_limits import LOG_PERCENT
 from cli.deployment.object_store import ObjectStore
 from cli.deployment.service_files import FOLDER, GATEWAY, KEEP_DAYS, PERSONAL_KEY, write_keys
@@ -27,14 +27,14 @@ GROUPS = (
 _LABEL = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 
 
-class Release(NamedTuple):
+class HelmRelease(NamedTuple):
     """The Kubernetes namespace and release name under which a venue's Helm chart is installed."""
 
     namespace: str
     name: str
 
     @classmethod
-    def parse(cls, text: str) -> Release:
+    def parse(cls, text: str) -> HelmRelease:
         """From NAMESPACE or NAMESPACE/RELEASE. Raises OperatorFault."""
         namespace, _, name = text.strip().partition("/")
         release = cls(namespace, name or "lockstep")
@@ -54,12 +54,12 @@ class Release(NamedTuple):
 
 def write_values(
     venue: Path,
-    release: Release,
+    release: HelmRelease,
     edition: str | None,
     public: Sequence[str],
     s3: ObjectStore | None,
     *,
-    layout: Layout = WITH_ARBITER,
+    layout: ClusterLayout = WITH_ARBITER,
 ) -> None:
     """Make the services' keys and values.yaml, which is JSON and private."""
     write_keys(venue, [*release.aliases(GROUPS), *public])
@@ -86,7 +86,11 @@ def write_values(
 
 
 def write_shard_values(
-    shard: Path, release: Release, name: str, nodes: Sequence[str], layout: Layout = WITH_ARBITER
+    shard: Path,
+    release: HelmRelease,
+    name: str,
+    nodes: Sequence[str],
+    layout: ClusterLayout = WITH_ARBITER,
 ) -> None:
     """Write the values that add a shard to a release, with a certificate for its services."""
     gateway = f"{name}-{GATEWAY}"

@@ -9,7 +9,7 @@ from cli.local.cluster_files import DEMO_KINDS, PKI_DIR
 from exchange.model.venue.editions import default_of
 
 
-class Layout(NamedTuple):
+class ClusterLayout(NamedTuple):
     """A layout of `exchange init`: a new cluster's nodes, and its policy for a single log copy.
 
     `kinds` has each node's name and kind, in the order of the hosts.
@@ -20,14 +20,14 @@ class Layout(NamedTuple):
     on_single_copy: str
 
 
-WITH_ARBITER = Layout("arbiter", DEMO_KINDS, "continue")
-THREE_COPIES = Layout(
+WITH_ARBITER = ClusterLayout("arbiter", DEMO_KINDS, "continue")
+THREE_COPIES = ClusterLayout(
     "three-copies", (("n1", "data"), ("n2", "data"), ("n3", "data"), ("dr", "dr")), "pause"
 )
 LAYOUTS = {one.name: one for one in (THREE_COPIES, WITH_ARBITER)}
 
 
-def choose_layout(given: str | None, edition: str | None, venue: Path | None) -> Layout:
+def choose_layout(given: str | None, edition: str | None, venue: Path | None) -> ClusterLayout:
     """The given layout, else the one that a shard's `venue` began with, else the edition's."""
     if given:
         return LAYOUTS[given]

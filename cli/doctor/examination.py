@@ -6,9 +6,9 @@ import asyncio
 from collections.abc import AsyncIterator, Mapping
 
 from cli.doctor import market_checks, process_checks
-from cli.doctor.process_checks import Processes
-from cli.doctor.reach_checks import reachability
-from cli.framework.connection import Connection
+from cli.doctor.process_checks import ProcessReports
+from cli.doctor.reachability_checks import reachability
+from cli.framework.connection import ConnectionSettings
 from exchange.api.v1.runtime_service_pb2 import ListServicesRequest
 from exchange.client import AsyncClient, AuthenticationError, ClientError, PermissionDeniedError
 from exchange.client.cluster_view import ClusterView
@@ -41,12 +41,12 @@ MARKET_CHECKS = (
 
 
 async def examine(
-    connection: Connection, client: AsyncClient, shards: Mapping[str, ClusterView]
+    connection: ConnectionSettings, client: AsyncClient, shards: Mapping[str, ClusterView]
 ) -> list[Finding]:
     """All findings, the serious ones first. A check that cannot run is a serious finding."""
     found: list[Finding] = []
     unchecked: dict[str, ClientError] = {}
-    processes = Processes(shards, {})
+    processes = ProcessReports(shards, {})
     try:
         for name, shard in (await client.shard_clients()).items():
             processes.registries[name] = await shard.call(ListServicesRequest())

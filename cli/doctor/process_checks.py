@@ -20,7 +20,7 @@ BACKUP_S = 26 * 3600
 ALARMS = "do what the alarm says; the log of that process has more"
 
 
-class Processes(NamedTuple):
+class ProcessReports(NamedTuple):
     """The status that a venue's nodes and services report, as input for `exctl doctor`.
 
     It is kept by shard, home first; without shards, under "".
@@ -45,7 +45,7 @@ def _named(shard: str, node: NodeStatus) -> str:
     return f"{shard}/{node.name}".removeprefix("/")
 
 
-def authentication(venue: Processes) -> Iterator[Finding]:
+def authentication(venue: ProcessReports) -> Iterator[Finding]:
     """Every node asks for credentials."""
     if any(one.auth_mode == "open" for view in venue.shards.values() for one in view.answers):
         yield Finding(
@@ -56,7 +56,7 @@ def authentication(venue: Processes) -> Iterator[Finding]:
         )
 
 
-def tls(venue: Processes) -> Iterator[Finding]:
+def tls(venue: ProcessReports) -> Iterator[Finding]:
     """Nodes and the web service encrypt their connections."""
     if plain := [name for name, node in venue.nodes.items() if not node.tls]:
         yield Finding(
@@ -73,7 +73,7 @@ def tls(venue: Processes) -> Iterator[Finding]:
         )
 
 
-def health(venue: Processes) -> Iterator[Finding]:
+def health(venue: ProcessReports) -> Iterator[Finding]:
     """Every node runs, without alarms."""
     start = "start it, or see its log"
     for shard, view in venue.shards.items():
@@ -86,7 +86,7 @@ def health(venue: Processes) -> Iterator[Finding]:
                 yield Finding("health", problem, ALARMS, serious=not node.connected)
 
 
-def services(venue: Processes) -> Iterator[Finding]:
+def services(venue: ProcessReports) -> Iterator[Finding]:
     """The services of each shard run, without alarms. Only those that run report settings."""
     start = "start with `exchange up` or `exchange service run`; see the log if that fails"
     forget = f"{start}. `exctl service forget` drops one that is no longer wanted"
@@ -111,7 +111,7 @@ def services(venue: Processes) -> Iterator[Finding]:
             yield Finding("services", problem, start)
 
 
-def coverage(venue: Processes) -> Iterator[Finding]:
+def coverage(venue: ProcessReports) -> Iterator[Finding]:
     """Every node has reported its settings."""
     for view in venue.shards.values():
         answered = {one.nodes[0].name for one in view.answers}
@@ -121,7 +121,7 @@ def coverage(venue: Processes) -> Iterator[Finding]:
             yield Finding("unchecked", problem, "name every node in --endpoints", serious=True)
 
 
-def versions(venue: Processes) -> Iterator[Finding]:
+def versions(venue: ProcessReports) -> Iterator[Finding]:
     """An upgrade has been finished."""
     for shard, view in venue.shards.items():
         if (node := view.foremost) and node.engine and (rules := rules_of(node))[0] < rules[1]:
@@ -150,7 +150,7 @@ def turned_off(overrides: Mapping[str, str], fix: str) -> Iterator[Finding]:
             yield Finding("safeguard", problem, fix, serious=True)
 
 
-def safeguards(venue: Processes) -> Iterator[Finding]:
+def safeguards(venue: ProcessReports) -> Iterator[Finding]:
     """No configuration file overrides a safeguard of the edition."""
     for name, node in venue.nodes.items():
         yield from turned_off(node.overrides, f"remove it from node.toml, and restart {name}")
@@ -160,7 +160,7 @@ def safeguards(venue: Processes) -> Iterator[Finding]:
             yield from turned_off(one.overrides, fix)
 
 
-def storage(venue: Processes) -> Iterator[Finding]:
+def storage(venue: ProcessReports) -> Iterator[Finding]:
     """The log has a second copy, and is encrypted."""
     if any(view.answers and view.register is None for view in venue.shards.values()):
         yield Finding(
@@ -178,7 +178,7 @@ def storage(venue: Processes) -> Iterator[Finding]:
         )
 
 
-def backups(venue: Processes) -> Iterator[Finding]:
+def backups(venue: ProcessReports) -> Iterator[Finding]:
     """A complete backup is recent. The home shard keeps the time of the last one."""
     home = next(iter(venue.shards.values())).foremost
     fix = "schedule `exctl venue backup --dated`, and see why it exits with a status other than 0"
@@ -188,7 +188,7 @@ def backups(venue: Processes) -> Iterator[Finding]:
         yield Finding("backup", f"the last complete backup is {age_s / 3600:.0f} hours old", fix)
 
 
-def disks(venue: Processes) -> Iterator[Finding]:
+def disks(venue: ProcessReports) -> Iterator[Finding]:
     """No node's disk is about to fill. The services report their own."""
     for shard, view in venue.shards.items():
         for node in view.nodes:
@@ -202,7 +202,7 @@ def disks(venue: Processes) -> Iterator[Finding]:
                 )
 
 
-def scrubs(venue: Processes) -> Iterator[Finding]:
+def scrubs(venue: ProcessReports) -> Iterator[Finding]:
     """Each node has read all its stored data lately. Damage that it found is an alarm."""
     for name, node in venue.nodes.items():
         since_s = node.scrub_time.seconds or node.start_time.seconds
@@ -214,7 +214,7 @@ def scrubs(venue: Processes) -> Iterator[Finding]:
             )
 
 
-def service_settings(venue: Processes) -> Iterator[Finding]:
+def service_settings(venue: ProcessReports) -> Iterator[Finding]:
     """What each service finds in its own configuration."""
     for service in venue.services:
         for one in () if service.state == "lost" else service.findings:

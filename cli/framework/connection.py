@@ -26,7 +26,7 @@ TIMEOUT_S = 5.0
 
 
 @dataclass(frozen=True, slots=True)
-class Connection:
+class ConnectionSettings:
     """The resolved connection settings of an `exctl` command: endpoints, identity, TLS, output.
 
     The files that they name are read on use.
@@ -82,7 +82,7 @@ class Connection:
             client.pin()
         return client
 
-    async def pinned(self) -> Connection:
+    async def pinned(self) -> ConnectionSettings:
         """The connection to `shard` alone. Raises ClientError if there is none of that name."""
         from exchange.client.shards.calls import first_answer
 
@@ -123,7 +123,9 @@ class Connection:
         return Tls(files.get("cacert"), files.get("key"), files.get("cert"))
 
 
-def resolve(flags: Mapping[str, Any], environment: Mapping[str, Any] | None = None) -> Connection:
+def resolve(
+    flags: Mapping[str, Any], environment: Mapping[str, Any] | None = None
+) -> ConnectionSettings:
     """The connection of a command.
 
     Args:
@@ -150,7 +152,7 @@ def resolve(flags: Mapping[str, Any], environment: Mapping[str, Any] | None = No
     tls = {name: str(setting(name)) for name in ("cacert", "cert", "key") if setting(name)}
     if ("cert" in tls) != ("key" in tls):
         raise click.UsageError("--cert and --key go together: give both or none")
-    return Connection(
+    return ConnectionSettings(
         endpoints=str(setting("endpoints") or _local_endpoint()),
         timeout_s=timeout_s,
         output=str(setting("output", "table")).lower(),

@@ -26,7 +26,7 @@ MAY_BE_EMPTY = frozenset({"--operators"})
 """Options for which an empty value is an empty list."""
 
 
-class Lazy(NamedTuple):
+class LazyCommand(NamedTuple):
     """A CLI command that is imported on first use: its module, attribute and help summary."""
 
     module: str
@@ -43,8 +43,8 @@ class LazyGroup(click.Group):
     def __init__(
         self,
         *args: Any,
-        table: Mapping[str, Lazy],
-        sections: Mapping[str, Mapping[str, Lazy]] | None = None,
+        table: Mapping[str, LazyCommand],
+        sections: Mapping[str, Mapping[str, LazyCommand]] | None = None,
         **kwargs: Any,
     ) -> None:
         super().__init__(*args, **kwargs)

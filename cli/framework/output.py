@@ -31,7 +31,7 @@ as a table whose lines the terminal breaks."""
 WIDTH_MAX = 10_000
 
 
-class Canceling(Protocol):
+class CancelResponse(Protocol):
     """Any API response to a command that cancels orders, with the number that it canceled."""
 
     @property
@@ -141,7 +141,7 @@ def warn(text: str) -> None:
     click.echo(f"exctl: {printable(text)}", err=True)
 
 
-def canceled_by(answer: Canceling) -> object:
+def canceled_by(answer: CancelResponse) -> object:
     """The number of orders that a command canceled. A retry does not learn the first count."""
     return "already done (poss_dup)" if answer.poss_dup else answer.canceled_count
 

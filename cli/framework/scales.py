@@ -13,18 +13,18 @@ if TYPE_CHECKING:
     from exchange.client.messages import ExecutionReport, Instrument, Order, Trade
 
 
-class Scale(NamedTuple):
+class InstrumentScale(NamedTuple):
     """Converts one instrument's raw quantities and prices to the decimals that `exctl` shows."""
 
     qty_decimals: int = 0
     prices: PriceScale = DEFAULT_SCALE
 
     @classmethod
-    def of(cls, instrument: Instrument) -> Scale:
+    def of(cls, instrument: Instrument) -> InstrumentScale:
         """The units that an instrument declares."""
         return cls(instrument.qty_decimals, PriceScale.of(instrument))
 
-    def at(self, row: ExecutionReport | Trade | Order) -> Scale:
+    def at(self, row: ExecutionReport | Trade | Order) -> InstrumentScale:
         """The units at the time of a report or trade."""
         from exchange.client import qty_decimals_at
 
@@ -39,9 +39,11 @@ class Scale(NamedTuple):
         return self.prices.decimal(units) if units else Decimal(0)
 
 
-Scales = dict[str, Scale]
+Scales = dict[str, InstrumentScale]
 
 
 def scales_of(instruments: Iterable[Instrument]) -> Scales:
     """The scale of each instrument, by symbol. An unknown symbol has the default."""
-    return defaultdict(Scale, {row.symbol: Scale.of(row) for row in instruments})
+    return defaultdict(
+        InstrumentScale, {row.symbol: InstrumentScale.of(row) for row in instruments}
+    )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from cli.framework.connection import Connection
+from cli.framework.connection import ConnectionSettings
 from exchange.model.notation.spelling import suggestion
 
 KINDS = {
@@ -17,7 +17,9 @@ KINDS = {
 }
 
 
-async def name_hint(connection: Connection, reason: str, typed: Mapping[str, object]) -> str:
+async def name_hint(
+    connection: ConnectionSettings, reason: str, typed: Mapping[str, object]
+) -> str:
     """An error text with the closest name, or "". Only names the caller may list are offered."""
     from exchange.client import ClientError
 

@@ -15,7 +15,7 @@ DISPLAY, RAW = "display", "raw"
 
 
 @dataclass(frozen=True, slots=True)
-class Units:
+class UnitsOption:
     """The `--units` option of `exctl`: whether typed numbers are in displayed or smallest units.
 
     The setting is `display`, `raw`, or None if the user chose neither.

@@ -17,11 +17,11 @@ import click
 from click.core import ParameterSource
 
 from cli.framework import exit_codes
-from cli.framework.connection import Connection, resolve
+from cli.framework.connection import ConnectionSettings, resolve
 from cli.framework.output import FORMATS, Output, warn
 from cli.framework.params import Seconds
 from cli.framework.suggestions import name_hint
-from cli.framework.units import DISPLAY, RAW, Units
+from cli.framework.units import DISPLAY, RAW, UnitsOption
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient, ClientError
@@ -57,7 +57,7 @@ class App:
         self.unconfirmed: dict[str, str] = {}
 
     @cached_property
-    def connection(self) -> Connection:
+    def connection(self) -> ConnectionSettings:
         """The resolved connection settings. Raises UsageError."""
         return resolve(self._meta.get(FLAGS, {}), self._meta.get(ENVIRONMENT, {}))
 
@@ -67,9 +67,9 @@ class App:
         return Output(self.connection.output)
 
     @property
-    def units(self) -> Units:
+    def units(self) -> UnitsOption:
         """How to read the options that depend on `--units`."""
-        return Units(self.connection.units)
+        return UnitsOption(self.connection.units)
 
     # One event loop for all calls of a command: grpc's own threads outlive a loop that was closed.
     @cached_property
@@ -130,11 +130,11 @@ class App:
         try:
             return self._runner.run(awaited())
         except ClientError as error:
-            tell(error)
+            print_client_error(error)
             sys.exit(code_of(error))
 
 
-def tell(error: ClientError) -> None:
+def print_client_error(error: ClientError) -> None:
     """Print an error of the exchange or the connection on stderr, with a hint if there is one."""
     warn(f"{error.reason}: {error.message}")
     if error.reason == "NOT_AUTHENTICATED":
@@ -259,7 +259,7 @@ def with_app(function: Callable[Concatenate[App, P], R]) -> Callable[P, R]:
 def _fail_unconfirmed(shards: dict[str, str]) -> NoReturn:
     from exchange.client import ShardsUnconfirmedError
 
-    tell(ShardsUnconfirmedError(shards, None))
+    print_client_error(ShardsUnconfirmedError(shards, None))
     warn(f"this covers the other shards only; check or repeat later with --shard {min(shards)}")
     sys.exit(exit_codes.UNREACHABLE)
 

@@ -12,14 +12,14 @@ from exchange.client.cluster_view import ClusterView
 from exchange.client.messages import GetStatusResponse
 
 if TYPE_CHECKING:
-    from cli.framework.connection import Connection
+    from cli.framework.connection import ConnectionSettings
     from exchange.api.v1.shard_service_pb2 import Shard
 
 ASK_S = 1.5
 """A node that is up answers within milliseconds; the others are to be seen soon."""
 
 
-async def ask_all(connection: Connection) -> ClusterView:
+async def ask_all(connection: ConnectionSettings) -> ClusterView:
     """Ask every endpoint for its status. Of endpoints of several shards, the first shard counts."""
     view = await _ask_each(connection)
     if view.errors or len({answer.header.cluster_id for answer in view.answers}) > 1:
@@ -30,7 +30,7 @@ async def ask_all(connection: Connection) -> ClusterView:
     return view
 
 
-async def ask_shards(connection: Connection) -> dict[str, ClusterView]:
+async def ask_shards(connection: ConnectionSettings) -> dict[str, ClusterView]:
     """The status of every shard; without shards, or with --shard, one view under the name ""."""
     view = await _ask_each(connection)
     shards = [] if connection.is_pinned else await shards_of(connection, view)
@@ -39,7 +39,7 @@ async def ask_shards(connection: Connection) -> dict[str, ClusterView]:
     return dict(views) or {"": view}
 
 
-async def shards_of(connection: Connection, view: ClusterView) -> list[Shard]:
+async def shards_of(connection: ConnectionSettings, view: ClusterView) -> list[Shard]:
     """The shard directory, from the first node with a market that answered."""
     for endpoint, answer in zip(view.endpoints, view.answers, strict=True):
         if answer.nodes[0].engine:
@@ -49,7 +49,7 @@ async def shards_of(connection: Connection, view: ClusterView) -> list[Shard]:
     return []
 
 
-async def _ask_each(connection: Connection) -> ClusterView:
+async def _ask_each(connection: ConnectionSettings) -> ClusterView:
     errors: dict[str, ClientError] = {}
 
     async def ask(endpoint: str) -> GetStatusResponse | None:

@@ -12,10 +12,10 @@ from exchange.errors import OperatorFault
 from exchange.files import documents
 from exchange.files.text import read_bytes
 from exchange.node import config_check as nodes
-from exchange.schedule.document import Document, read_document
+from exchange.schedule.document import ScheduleFile, read_document
 from exchange.schedule.faults import ScheduleFault
 from exchange.services.backup.named_files import named_files
-from exchange.services.backup.stores import Stores
+from exchange.services.backup.stores import ServiceStores
 from exchange.services.runtime.definition import service_names
 from exchange.services.runtime.hosting.config_check import service_problems
 from exchange.services.runtime.settings import Settings, make_plan
@@ -45,7 +45,7 @@ def _kind_of(path: Path, table: Table) -> str:
         "node": NodeConfig.__struct_encode_fields__,
         "service": (*Settings.__struct_encode_fields__, *service_names()),
         "venue": Venue.__struct_encode_fields__,
-        "schedule": Document.__struct_encode_fields__,
+        "schedule": ScheduleFile.__struct_encode_fields__,
         "token": ("token",),
         "exctl": ContextFile.__struct_encode_fields__,
     }
@@ -54,7 +54,7 @@ def _kind_of(path: Path, table: Table) -> str:
 
 def _services(path: Path, table: Table) -> list[str]:
     plan = make_plan({}, table, path.parent, str(path))
-    named = named_files(Stores(table, path.parent, Path(plan.settings.data_dir)))
+    named = named_files(ServiceStores(table, path.parent, Path(plan.settings.data_dir)))
     absent = [one for one in named if one.is_movable and not Path(one.path).exists()]
     return [f"{one.setting}: {one.path} does not exist" for one in absent] or service_problems(plan)
 

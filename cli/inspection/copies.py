@@ -7,9 +7,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from cli.framework.connection import Connection
-from cli.inspection.first_difference import Copy, EventSpan, State
-from cli.inspection.offline import told
+from cli.framework.connection import ConnectionSettings
+from cli.inspection.first_difference import ComparedCopy, ComparedState, EventSpan
+from cli.inspection.offline import data_directory_errors
 
 if TYPE_CHECKING:
     from exchange.client import Client
@@ -22,7 +22,7 @@ READ_BYTES = 4 << 20
 
 
 @contextmanager
-def open_copy(place: str, connection: Connection) -> Iterator[Copy]:
+def open_copy(place: str, connection: ConnectionSettings) -> Iterator[ComparedCopy]:
     """Open the copy at `place`: an existing directory, else HOST:PORT.
 
     A storage error ends the command. Raises UsageError and ClientError.
@@ -60,9 +60,9 @@ class NodeCopy:
         """Always None, because the API does not offer it."""
         return None
 
-    def state_at(self, log_index: int | None) -> State | None:
+    def state_at(self, log_index: int | None) -> ComparedState | None:
         """The node's present state, whichever entry was asked for."""
-        return State(*self._client.snapshot())
+        return ComparedState(*self._client.snapshot())
 
 
 class DirectoryCopy:
@@ -101,13 +101,13 @@ class DirectoryCopy:
             return None
         return journal.chain_digest(log_index)
 
-    def state_at(self, log_index: int | None) -> State | None:
+    def state_at(self, log_index: int | None) -> ComparedState | None:
         """The snapshot at that entry, or the newest; None if it is not stored."""
         stored = [info.log_index for info in self._snapshots.list()]
         wanted = max(stored, default=None) if log_index is None else log_index
         if wanted not in stored:
             return None
-        return State(wanted, self._snapshots.read(wanted)[1])
+        return ComparedState(wanted, self._snapshots.read(wanted)[1])
 
     def _read_from(self, seq: int) -> list[EventBatch]:
         from exchange.model.batches.batch import EventBatch
@@ -127,7 +127,7 @@ def _directory(data: Path) -> Iterator[DirectoryCopy]:
     from storage.journal import LmdbJournal
     from storage.snapshots import LmdbSnapshotStore
 
-    with told(data):
+    with data_directory_errors(data):
         paths = environment_paths(data)
         log = open_environment(paths[0], LOG_DATABASES, readonly=True)
         index = open_environment(paths[1], INDEX_DATABASES, readonly=True)

@@ -28,14 +28,14 @@ class EventSpan(NamedTuple):
     first_log_index: int
 
 
-class State(NamedTuple):
+class ComparedState(NamedTuple):
     """The engine's canonical state after a log entry, as `exctl digest --diff` compares it."""
 
     log_index: int
     payload: bytes
 
 
-class Copy(Protocol):
+class ComparedCopy(Protocol):
     """One side of `exctl digest --diff`: the events and state of a node or a data directory."""
 
     name: str
@@ -52,11 +52,11 @@ class Copy(Protocol):
     def chain_digest(self, log_index: int) -> bytes | None:
         """Digest chained over the log up to an entry; None = cannot be had."""
 
-    def state_at(self, log_index: int | None) -> State | None:
+    def state_at(self, log_index: int | None) -> ComparedState | None:
         """Its state: after that entry, or the newest it has; None = cannot be had."""
 
 
-class Difference(NamedTuple):
+class Divergence(NamedTuple):
     """The first divergence that `exctl digest --diff` found between two copies, if any.
 
     Attributes:
@@ -77,7 +77,7 @@ class Difference(NamedTuple):
     compared: str
 
 
-def first_difference(left: Copy, right: Copy) -> Difference:
+def first_difference(left: ComparedCopy, right: ComparedCopy) -> Divergence:
     """Compare two copies over what both have. Raises what the copies raise."""
     found = _compare(left, right)
     while found.seq and found.seq < max(left.bounds()[0], right.bounds()[0]):
@@ -85,7 +85,7 @@ def first_difference(left: Copy, right: Copy) -> Difference:
     return found
 
 
-def _compare(left: Copy, right: Copy) -> Difference:
+def _compare(left: ComparedCopy, right: ComparedCopy) -> Divergence:
     bounds = (left.bounds(), right.bounds())
     start, end = max(low for low, _ in bounds), min(high for _, high in bounds)
     if not start or start > end:
@@ -93,7 +93,7 @@ def _compare(left: Copy, right: Copy) -> Difference:
             f"{copy.name} has events {low}-{high}"
             for copy, (low, high) in zip((left, right), bounds, strict=True)
         )
-        return Difference("nothing in common", 0, 0, "", "", "", compared)
+        return Divergence("nothing in common", 0, 0, "", "", "", compared)
     at = _first_different_seq(left, right, start, end)
     compared = f"events {start}-{end}"
     if at is not None:
@@ -103,7 +103,9 @@ def _compare(left: Copy, right: Copy) -> Difference:
 
 # The entry of the newest common event may begin before `end` in one copy and go on after it; it
 # begins in the range all the same, and its bytes are compared whole.
-def _first_different_seq(left: Copy, right: Copy, start: int, end: int) -> int | None:
+def _first_different_seq(
+    left: ComparedCopy, right: ComparedCopy, start: int, end: int
+) -> int | None:
     def differ(low: int, high: int) -> bool:
         return left.span(low, high) != right.span(low, high)
 
@@ -125,7 +127,7 @@ def _first_different_seq(left: Copy, right: Copy, start: int, end: int) -> int |
     return different
 
 
-def _tell_events(left: Copy, right: Copy, seq: int, compared: str) -> Difference:
+def _tell_events(left: ComparedCopy, right: ComparedCopy, seq: int, compared: str) -> Divergence:
     spans = [copy.span(seq, seq) for copy in (left, right)]
     log_index = min((span.first_log_index for span in spans if span.entry_count), default=0)
     chains = (left.chain_digest(log_index), right.chain_digest(log_index))
@@ -137,10 +139,10 @@ def _tell_events(left: Copy, right: Copy, seq: int, compared: str) -> Difference
     for place, (one, two) in enumerate(zip_longest(*events)):
         if one != two:
             subject = f"event {place + 1} of the entry"
-            return Difference(kind, log_index, seq, subject, _text(one), _text(two), compared)
+            return Divergence(kind, log_index, seq, subject, _text(one), _text(two), compared)
     subject = "log index or time of the entry"
     texts = [f"log index {span.first_log_index}" for span in spans]
-    return Difference(kind, log_index, seq, subject, texts[0], texts[1], compared)
+    return Divergence(kind, log_index, seq, subject, texts[0], texts[1], compared)
 
 
 def _events(raw: bytes) -> Iterator[Any]:
@@ -150,7 +152,7 @@ def _events(raw: bytes) -> Iterator[Any]:
         yield f"does not decode: {error}"
 
 
-def _compare_states(left: Copy, right: Copy, compared: str) -> Difference:
+def _compare_states(left: ComparedCopy, right: ComparedCopy, compared: str) -> Divergence:
     one, two = left.state_at(None), right.state_at(None)
     if one and two and one.log_index > two.log_index:
         one = left.state_at(two.log_index)
@@ -158,15 +160,15 @@ def _compare_states(left: Copy, right: Copy, compared: str) -> Difference:
         two = right.state_at(one.log_index)
     if one is None or two is None or one.log_index != two.log_index:
         told = f"{compared}; the states could not be had at one common entry"
-        return Difference("none", 0, 0, "", "", "", told)
+        return Divergence("none", 0, 0, "", "", "", told)
     compared = f"{compared} and the states after entry {one.log_index}"
     if one.payload == two.payload:
-        return Difference("none", 0, 0, "", "", "", compared)
+        return Divergence("none", 0, 0, "", "", "", compared)
     first, second = _first_row(one.payload, two.payload)
     named = first or second
     subject = f"row {named.row_no + 1} of {named.section}" if named else "bytes after the last row"
     texts = [_text(row.value) if row else "" for row in (first, second)]
-    return Difference("state", one.log_index, 0, subject, texts[0], texts[1], compared)
+    return Divergence("state", one.log_index, 0, subject, texts[0], texts[1], compared)
 
 
 # Where a section has one row more, the other copy is already in the next section: the row that

@@ -34,7 +34,7 @@ def journal_of(data: Path) -> Iterator[LmdbJournal]:
     from storage.env import open_environment
     from storage.journal import LmdbJournal
 
-    with told(data):
+    with data_directory_errors(data):
         env = open_environment(environment_paths(data)[0], LOG_DATABASES, readonly=True)
         try:
             yield LmdbJournal(env)
@@ -49,7 +49,7 @@ def snapshots_of(data: Path) -> Iterator[LmdbSnapshotStore]:
     from storage.env import open_environment
     from storage.snapshots import LmdbSnapshotStore
 
-    with told(data):
+    with data_directory_errors(data):
         env = open_environment(environment_paths(data)[1], INDEX_DATABASES, readonly=True)
         try:
             yield LmdbSnapshotStore(env, sweep=False)
@@ -67,7 +67,7 @@ def _instead_of(data: Path) -> str:
 
 
 @contextmanager
-def told(data: Path) -> Iterator[None]:
+def data_directory_errors(data: Path) -> Iterator[None]:
     """Require a data directory, and turn storage errors into a message and an exit status."""
     from storage.marker import read_marker
 

@@ -10,7 +10,7 @@ from replication.raft.journal import check_journal
 from replication.raft.records import batches, records_of
 from storage.data_directory import environment_paths
 from storage.verify import VerifyReport
-from storage.verify_content import Fault
+from storage.verify_content import StorageFault
 
 ACTION = "Leave the file in place: the voter repairs it while it runs, or at its next start."
 
@@ -31,7 +31,7 @@ def with_register(report: VerifyReport) -> VerifyReport:
     if not path.is_file():
         return report
     if damage := check_journal(path):
-        fault = Fault(str(path), "", "", damage.removeprefix(f"{path}: "), ACTION)
+        fault = StorageFault(str(path), "", "", damage.removeprefix(f"{path}: "), ACTION)
         return replace(report, faults=(*report.faults, fault))
     found, _ = batches(path.read_bytes())
     count = sum(len(list(records_of(body))) for body in found)

@@ -20,7 +20,7 @@ from exchange.files.live_copy import NamedContent, read_tree
 from exchange.files.postgres import is_postgres
 from exchange.node.backup.create import new_directory
 from exchange.node.backup.layout import Backup, BackupError
-from exchange.node.backup.restore import Restored, restore_node
+from exchange.node.backup.restore import RestoreResult, restore_node
 from exchange.node.backup.service_files import (
     RESTORED_CONFIG,
     SERVICES,
@@ -33,7 +33,7 @@ from exchange.node.backup.service_files import (
 )
 from exchange.services.backup.named_files import named_files
 from exchange.services.backup.poolers import direct_url
-from exchange.services.backup.stores import SQLITE_FILE, Stores
+from exchange.services.backup.stores import SQLITE_FILE, ServiceStores
 from exchange.services.runtime.access.listeners import PORTS_FILE
 from exchange.services.runtime.definition import service_names
 from exchange.services.runtime.settings import Settings
@@ -93,7 +93,7 @@ def _root(data: Path) -> Path:
     return data.parents[2] if data.match(f"{NODES_DIR}/*/data") else data
 
 
-def _stores(root: Path, given: Path | None) -> tuple[Path, Stores]:
+def _stores(root: Path, given: Path | None) -> tuple[Path, ServiceStores]:
     config = given if given and given.is_file() else root / CONFIG_FILE
     tables = load(config, dict[str, Any]) if config.is_file() else {}
     directory = given or root / SERVICES
@@ -101,7 +101,7 @@ def _stores(root: Path, given: Path | None) -> tuple[Path, Stores]:
         directory = config.parent / str(tables.get("data_dir", Settings().data_dir))
         if not directory.is_dir():
             raise BackupError(f"{directory}, the data_dir of {config}, does not exist")
-    return config, Stores(tables, config.parent, directory)
+    return config, ServiceStores(tables, config.parent, directory)
 
 
 def _services(root: Path, given: Path | None) -> Iterator[NamedContent]:
@@ -137,7 +137,7 @@ def restore(
     cluster_id: str,
     key: str,
     halted: bool = False,
-) -> Restored:
+) -> RestoreResult:
     """Restore into `data`: a local cluster at `port`, or one data directory if that is None."""
     key = key and master_for(data, key).source
     root = services_root(data)

@@ -13,7 +13,7 @@ async def edition_of_demo(endpoints: str, wanted: str | None) -> str | None:
 
     The edition must follow that setup, so the first start records it for a later one to finish.
     """
-    from cli.local.demo_history import is_backdated
+    from cli.local.demo.past_days import is_backdated
     from cli.local.own_clients import own_client
     from exchange.feeds.refdata.records import decode_record
     from exchange.model.store.namespaces import SETTINGS

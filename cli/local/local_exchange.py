@@ -30,14 +30,14 @@ NAMING_S = 0.5
 nobody, and a signal to process 0 would end the sender's whole process group."""
 
 
-class Running(NamedTuple):
+class RunningExchange(NamedTuple):
     """The process that runs an exchange on a data directory, and its HOST:PORT ("" until ready)."""
 
     pid: int
     endpoint: str
 
 
-def running(data: Path) -> Running | None:
+def running(data: Path) -> RunningExchange | None:
     """The process that holds the lock of `data`; None if there is none, or its pid is unknown."""
     deadline = time.monotonic() + NAMING_S
     while is_held(data):
@@ -46,18 +46,18 @@ def running(data: Path) -> Running | None:
             announced = read_endpoint(data)
             if announced is not None and announced.pid == pid:
                 return announced
-            return Running(pid, "")
+            return RunningExchange(pid, "")
         if time.monotonic() > deadline:
             break
         time.sleep(LOOK_S)
     return None
 
 
-def read_endpoint(data: Path) -> Running | None:
+def read_endpoint(data: Path) -> RunningExchange | None:
     """What `endpoint.json` says, whether or not that exchange still runs; None = no such file."""
     try:
         fields = json.loads((data / ENDPOINT_FILE).read_text("utf-8"))
-        return Running(int(fields["pid"]), str(fields["endpoint"]))
+        return RunningExchange(int(fields["pid"]), str(fields["endpoint"]))
     except (OSError, ValueError, KeyError, TypeError):
         return None  # The file is absent, or another program wrote it.
 
@@ -86,7 +86,7 @@ def forget_endpoint(data: Path) -> None:
         (data / name).unlink(missing_ok=True)
 
 
-def stop(data: Path, exchange: Running, timeout_s: float) -> bool:
+def stop(data: Path, exchange: RunningExchange, timeout_s: float) -> bool:
     """Ask the exchange to stop (SIGTERM) and wait; whether it ended within `timeout_s`.
 
     Raises PermissionError if it is another user's.

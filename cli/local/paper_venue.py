@@ -20,7 +20,7 @@ from storage.durable import write_durably
 
 if TYPE_CHECKING:
     from exchange.backtest import Contract, Recording
-    from exchange.backtest.live.binance_profile import Plan
+    from exchange.backtest.live.binance_profile import ProfileBuilder
     from exchange.client import AsyncClient
 
 MARK_FILE = "paper"
@@ -116,11 +116,11 @@ class PaperVenue:
         is_default = self.binance_profile is None and default_of(edition, "paper_binance_profile")
         return self._asks_for_profile or bool(is_default and any(map(is_crypto, self._listings)))
 
-    def _planned(self) -> tuple[Plan, dict[Contract, Decimal]]:
+    def _planned(self) -> tuple[ProfileBuilder, dict[Contract, Decimal]]:
         """The Binance profile, and the listings with the steps that its filters need."""
-        from exchange.backtest.live.binance_profile import Plan
+        from exchange.backtest.live.binance_profile import ProfileBuilder
 
-        plan = Plan(self.exchange_info, self.without)
+        plan = ProfileBuilder(self.exchange_info, self.without)
         stated = {name: step for name, step in (("tick", self.tick), ("lot", self.lot)) if step}
         return plan, {plan.add(one, stated): price for one, price in self._listings.items()}
 

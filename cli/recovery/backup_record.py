@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from cli.framework.connection import Connection
+from cli.framework.connection import ConnectionSettings
 from cli.framework.output import warn
 from cli.local.local_auth import local_token
 from cli.local.local_exchange import running
@@ -12,7 +12,7 @@ from exchange.client import AsyncClient, ClientError
 from exchange.model.store.namespaces import BACKUPS
 
 
-async def record_backup(connection: Connection, data: Path | None, began_s: int) -> None:
+async def record_backup(connection: ConnectionSettings, data: Path | None, began_s: int) -> None:
     """Record a backup, unless the local venue in `data` is stopped. A failure is a warning."""
     if data is None:
         client = connection.client()

@@ -21,14 +21,14 @@ from storage.durable import move_durably
 _LAYOUTS = ("node.toml", "*/node.toml", "nodes/*/node.toml", "shards/*/nodes/*/node.toml")
 
 
-class Promoted(NamedTuple):
+class PromotedNode(NamedTuple):
     """The DR node that was promoted to primary, and the generation that it began."""
 
     name: str
     generation: int
 
 
-class Member(NamedTuple):
+class FailbackNode(NamedTuple):
     """A cluster node whose node.toml and data are on this machine, as fail-back reads it."""
 
     config: Path
@@ -38,11 +38,11 @@ class Member(NamedTuple):
     data: Path
 
 
-class Change(NamedTuple):
+class FailbackChange(NamedTuple):
     """What fail-back after a DR promotion does to one node's configuration and data directory."""
 
-    member: Member
-    promoted: Promoted
+    member: FailbackNode
+    promoted: PromotedNode
 
     @property
     def kinds(self) -> dict[str, str]:
@@ -71,24 +71,28 @@ class Change(NamedTuple):
         return aside
 
 
-def members_in(folder: Path) -> list[Member]:
+def members_in(folder: Path) -> list[FailbackNode]:
     """The cluster nodes in a local venue, a folder of `exchange init`, or one node's folder."""
     found = []
     for path in sorted(path for layout in _LAYOUTS for path in folder.glob(layout)):
         node = load_config(path)
         if node.cluster:
             found.append(
-                Member(path, node.node_name, node.cluster_id, node.cluster, Path(node.data_dir))
+                FailbackNode(
+                    path, node.node_name, node.cluster_id, node.cluster, Path(node.data_dir)
+                )
             )
     if not found:
         raise BackupError(f"{folder} holds no node.toml of a cluster")
     return found
 
 
-def promoted_in(members: Iterable[Member], views: Iterable[ClusterView]) -> dict[str, Promoted]:
+def promoted_in(
+    members: Iterable[FailbackNode], views: Iterable[ClusterView]
+) -> dict[str, PromotedNode]:
     """The promoted node of each cluster id, from the directories here and the nodes that answer."""
     found = {
-        answer.header.cluster_id: Promoted(node.name, node.generation)
+        answer.header.cluster_id: PromotedNode(node.name, node.generation)
         for view in views
         for answer in view.answers
         if (node := answer.nodes[0]).kind == "dr" and node.role == "primary"
@@ -96,11 +100,13 @@ def promoted_in(members: Iterable[Member], views: Iterable[ClusterView]) -> dict
     for one in members:
         stored, begun = generation_of(one.data)
         if begun and begun == stored:
-            found[one.cluster_id] = Promoted(one.name, begun)
+            found[one.cluster_id] = PromotedNode(one.name, begun)
     return found
 
 
-def changes_of(members: Iterable[Member], promoted: dict[str, Promoted]) -> list[Change]:
+def changes_of(
+    members: Iterable[FailbackNode], promoted: dict[str, PromotedNode]
+) -> list[FailbackChange]:
     """A change for each node that still lists a promoted node as DR.
 
     The promoted node comes last, so that an interrupted fail-back can be repeated.
@@ -121,5 +127,5 @@ def changes_of(members: Iterable[Member], promoted: dict[str, Promoted]) -> list
                 f"{one.data}, of generation {stored}, does not agree that {leader.name} began "
                 f"generation {leader.generation}. Nothing was changed."
             )
-        changes.append(Change(one, leader))
+        changes.append(FailbackChange(one, leader))
     return sorted(changes, key=lambda change: change.member.name == change.promoted.name)

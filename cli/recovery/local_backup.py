@@ -11,15 +11,15 @@ from cli.inspection.offline import node_directories
 from cli.local.backups import credentials
 from cli.local.cluster_files import is_cluster
 from cli.local.shard_files import is_sharded, local_shards, venue_of
+from cli.recovery.backup_writer import VenueBackupWriter
 from cli.recovery.service_config import CONFIG, KEY_FILE, local_stores
-from cli.recovery.writer import VenueWriter
 from exchange.node.backup.create import completeness, create_backup, last_index
 from exchange.node.backup.generations import generation_of
 from exchange.node.backup.layout import BackupError
 from exchange.node.backup.venue_layout import VenueBackup
 from exchange.node.data.superseded import SUPERSEDED_FILE
 from exchange.services.backup.named_files import named_files
-from exchange.services.backup.stores import LEFT_OUT, Item, Stores
+from exchange.services.backup.stores import LEFT_OUT, BackupItem, ServiceStores
 from exchange.services.runtime.definition import service_names
 from storage.encryption.keyring import load_cipher
 from storage.lock import is_held
@@ -34,7 +34,7 @@ def back_up_files(data: Path, target: Path) -> VenueBackup:
     )
     nodes = {name: _best_node(path) for name, path in clusters.items()}
     cipher = load_cipher(next(iter(nodes.values())))
-    writer = VenueWriter(target, cipher.master.source if cipher else "")
+    writer = VenueBackupWriter(target, cipher.master.source if cipher else "")
     for number, (name, path) in enumerate(clusters.items()):
         stores = local_stores(path if number else data)
         for service in services_with_state(stores):
@@ -46,7 +46,7 @@ def back_up_files(data: Path, target: Path) -> VenueBackup:
     return writer.finish(floors, single=not is_cluster(next(iter(clusters.values()))))
 
 
-def services_with_state(stores: Stores) -> list[str]:
+def services_with_state(stores: ServiceStores) -> list[str]:
     """The services that have run on a data directory."""
     return [name for name in service_names() if (stores.data_dir / name).is_dir()]
 
@@ -59,13 +59,15 @@ def _best_node(cluster: Path) -> Path:
     return max(found, key=lambda one: (generation_of(one).stored, is_held(one), completeness(one)))
 
 
-def _configuration(stores: Stores) -> list[Item]:
-    items = [Item(CONFIG, "", "", [msgspec.json.encode(stores.tables)])] if stores.tables else []
+def _configuration(stores: ServiceStores) -> list[BackupItem]:
+    items = (
+        [BackupItem(CONFIG, "", "", [msgspec.json.encode(stores.tables)])] if stores.tables else []
+    )
     for one in named_files(stores):
         if not one.is_movable:
             items.append(one.left_out())
         elif (path := Path(one.path)).is_file():
-            items.append(Item(KEY_FILE, "", one.setting, [path.read_bytes()]))
+            items.append(BackupItem(KEY_FILE, "", one.setting, [path.read_bytes()]))
         else:
-            items.append(Item(LEFT_OUT, one.setting, f"{path}, which does not exist"))
+            items.append(BackupItem(LEFT_OUT, one.setting, f"{path}, which does not exist"))
     return items

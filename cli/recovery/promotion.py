@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final, NamedTuple
 
-from cli.framework.connection import Connection
+from cli.framework.connection import ConnectionSettings
 from cli.inspection.cluster_view import ask_shards
 from exchange.client import ClientError
 from exchange.client.cluster_view import ClusterView, rules_of
@@ -18,7 +18,7 @@ PATIENCE_S: Final = 15.0
 RETRY_S: Final = 0.25
 
 
-class Candidate(NamedTuple):
+class PromotionCandidate(NamedTuple):
     """The DR node that `exctl venue promote` would promote, for a shard without a primary."""
 
     shard: str
@@ -28,7 +28,7 @@ class Candidate(NamedTuple):
     silent: list[str]
 
 
-async def candidates(connection: Connection) -> list[Candidate]:
+async def candidates(connection: ConnectionSettings) -> list[PromotionCandidate]:
     """The DR nodes to promote. Raises ClientError if a shard has no primary and no DR node."""
     views = await ask_shards(connection)
     if not any(view.answers for view in views.values()):
@@ -37,7 +37,9 @@ async def candidates(connection: Connection) -> list[Candidate]:
     return [await _best(connection, name, view) for name, view in lost.items()]
 
 
-async def promote(connection: Connection, one: Candidate, reason: str) -> PromoteDrResponse:
+async def promote(
+    connection: ConnectionSettings, one: PromotionCandidate, reason: str
+) -> PromoteDrResponse:
     """Promote under a halt, and wait until the node serves. Raises ClientError."""
     deadline = asyncio.get_running_loop().time() + PATIENCE_S
     async with connection.client(endpoint=one.endpoint, serving_only=False, routed=False) as client:
@@ -58,7 +60,9 @@ async def promote(connection: Connection, one: Candidate, reason: str) -> Promot
     return done
 
 
-async def _best(connection: Connection, shard: str, view: ClusterView) -> Candidate:
+async def _best(
+    connection: ConnectionSettings, shard: str, view: ClusterView
+) -> PromotionCandidate:
     what = f"shard {shard}" if shard else "the cluster"
     own = list(zip(view.endpoints, (answer.nodes[0] for answer in view.answers), strict=True))
     sites = [(endpoint, node) for endpoint, node in own if node.kind == "dr"]
@@ -68,4 +72,4 @@ async def _best(connection: Connection, shard: str, view: ClusterView) -> Candid
     endpoint, node = max(sites, key=lambda site: site[1].durable_seq)
     async with connection.client(endpoint=endpoint, serving_only=False, routed=False) as client:
         status = await client.dr_status()
-    return Candidate(shard, endpoint, status, rules_of(node)[0], sorted(view.errors))
+    return PromotionCandidate(shard, endpoint, status, rules_of(node)[0], sorted(view.errors))

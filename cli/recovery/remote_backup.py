@@ -13,9 +13,9 @@ from typing import Any, Final, NamedTuple
 from cli.framework.output import warn
 from cli.framework.verb import App
 from cli.inspection.cluster_view import ask_shards
+from cli.recovery.backup_writer import VenueBackupWriter
 from cli.recovery.local_backup import services_with_state
 from cli.recovery.service_config import configured_stores
-from cli.recovery.writer import VenueWriter
 from exchange.api.v1 import backup_service_pb2 as pb
 from exchange.api.v1.backup_service_pb2_grpc import BackupServiceStub, StoreBackupServiceStub
 from exchange.api.v1.runtime_service_pb2 import ListServicesRequest, ListServicesResponse
@@ -24,7 +24,7 @@ from exchange.client.cluster_view import ClusterView
 from exchange.node.backup.layout import BackupError
 from exchange.node.backup.venue_layout import VenueBackup, is_outside
 from exchange.services.backup.named_files import named_files
-from exchange.services.backup.stores import Item
+from exchange.services.backup.stores import BackupItem
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.ipc.directory_lock import directory_id
 from storage.durable import make_directory, write_durably
@@ -39,7 +39,7 @@ SILENCE_S: Final = 6 * 3600
 """Longest wait for the next part. A node sends nothing until it has made its whole backup."""
 
 
-class Remote(NamedTuple):
+class RemoteBackup(NamedTuple):
     """Takes a backup of a running venue's service stores and logs through its API.
 
     Attributes:
@@ -47,7 +47,7 @@ class Remote(NamedTuple):
     """
 
     app: App
-    writer: VenueWriter
+    writer: VenueBackupWriter
     configs: Sequence[Path]
 
     def back_up(self) -> VenueBackup:
@@ -108,11 +108,11 @@ class Remote(NamedTuple):
                 why = f"no `{AGENT}` service runs in its process, and --services does not name it"
                 writer.miss(shard, name, f"its whole state; {why}")
 
-    def _items(self, agent: str, service: str) -> Iterator[Item]:
+    def _items(self, agent: str, service: str) -> Iterator[BackupItem]:
         request = pb.ReadStoresRequest(services=[service], dumped=self.writer.dumped)
         stream = self._stream(agent, StoreBackupServiceStub, request, ends_command=False)
         for head, content in _split(stream, "kind"):
-            yield Item(head.kind, head.service, head.name, content)
+            yield BackupItem(head.kind, head.service, head.name, content)
 
     async def _services(self, endpoint: str) -> ListServicesResponse:
         async with self.app.connection.client(endpoint=endpoint, routed=False) as client:

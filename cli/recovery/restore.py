@@ -15,18 +15,18 @@ import tomli_w
 
 from cli.local import backups
 from cli.local.local_exchange import CONFIG_FILE
-from cli.local.service_process import DATA_DIR
 from cli.local.shard_files import SHARDS_DIR, SHARDS_FILE, lay_out_shards, read_layout
+from cli.local.up.service_process import DATA_DIR
 from cli.recovery.service_config import CONFIG, KEY_FILE, configured_stores
 from exchange.config.node_config import SECRETS_KEY_FILE, load_config
 from exchange.files import postgres
 from exchange.node.backup.create import new_directory
 from exchange.node.backup.layout import BackupError, refuse_occupied
-from exchange.node.backup.restore import Restored
+from exchange.node.backup.restore import RestoreResult
 from exchange.node.backup.service_files import TOKENS_FILE, secrets_key_of
 from exchange.node.backup.venue_layout import StorePart, VenueBackup
 from exchange.services.backup.named_files import settings_of
-from exchange.services.backup.stores import DATABASE, DUMP, FILE, PLACES, Stores
+from exchange.services.backup.stores import DATABASE, DUMP, FILE, PLACES, ServiceStores
 from exchange.services.fix.config import RESTORED_FILE
 from exchange.services.runtime.definition import load_service
 from exchange.services.runtime.drill import DRILL_FILE
@@ -54,7 +54,7 @@ _OUTSIDE: Final = frozenset({"brokers", "webhook_urls", "webhooks", "smtp", "url
 """Settings through which a restored venue reaches what the original did."""
 
 
-class Restore(NamedTuple):
+class VenueRestore(NamedTuple):
     """Restores a venue's verified backup: as a local venue, one node, or the services' stores.
 
     Attributes:
@@ -73,7 +73,7 @@ class Restore(NamedTuple):
 
     def venue(
         self, data: Path, port: int, *, single: bool, databases: Sequence[str]
-    ) -> dict[str, Restored]:
+    ) -> dict[str, RestoreResult]:
         """Make `data` a venue for `exchange up`, completely or not at all."""
         refuse_occupied(data)
         key = self.key and master_for(data, self.key).source
@@ -81,7 +81,7 @@ class Restore(NamedTuple):
         tables = {name: self._local_tables(name) for name in names}
         _redirect(tables.values(), databases)
         own_databases = self._drill_databases(tables) if self.is_drill else b""
-        loads = self._loads({name: Stores(one, data, data) for name, one in tables.items()})
+        loads = self._loads({name: ServiceStores(one, data, data) for name, one in tables.items()})
         with new_directory(data):
             new, done = data / "restoring", {}  # inside, since `data` may be a mount point
             places = {name: new / SHARDS_DIR / name if name else new for name in names}
@@ -94,7 +94,7 @@ class Restore(NamedTuple):
                 done[name] = self._log(name, places[name], None if single else own, cluster, key)
                 root = new if name == names[0] else places[name]
                 self._local_services(name, root, tables[name])
-                self._mark_fix(name, Stores(tables[name], root, root / DATA_DIR), loads)
+                self._mark_fix(name, ServiceStores(tables[name], root, root / DATA_DIR), loads)
                 if self.is_drill:
                     mark = f"{cluster}\n".encode(), own_databases
                     _write_private(root / DATA_DIR / DRILL_FILE, mark)
@@ -108,7 +108,7 @@ class Restore(NamedTuple):
             fsync_directory(new.parent)
         return done
 
-    def node(self, config: Path, shard: str) -> Restored:
+    def node(self, config: Path, shard: str) -> RestoreResult:
         """Fill the data directory of one node of a new cluster."""
         node, part = load_config(config), self.backup.shards[shard]
         if node.cluster and node.cluster.kind == "arbiter":
@@ -150,7 +150,7 @@ class Restore(NamedTuple):
         fsync_directory(stores.data_dir)
         return restored
 
-    def _refuse_lost_databases(self, stores: Stores, parts: Iterable[StorePart]) -> None:
+    def _refuse_lost_databases(self, stores: ServiceStores, parts: Iterable[StorePart]) -> None:
         """The chart always passes --keep-databases, so that is no consent to start without one."""
         dumped = {part.name for part in self.backup.manifest.stores if part.kind == DUMP}
         for part in (one for one in parts if one.kind == DATABASE and one.name not in dumped):
@@ -173,7 +173,9 @@ class Restore(NamedTuple):
         if not self.is_drill:
             self.notes.append(f"{setting} is still the original's{detail}; for a test, use --drill")
 
-    def _log(self, shard: str, data: Path, port: int | None, cluster: str, key: str) -> Restored:
+    def _log(
+        self, shard: str, data: Path, port: int | None, cluster: str, key: str
+    ) -> RestoreResult:
         part, last = self.backup.shards[shard], self.cut[shard]
         return backups.restore(
             part, data, last, port=port, cluster_id=cluster, key=key, halted=True
@@ -220,18 +222,20 @@ class Restore(NamedTuple):
         return tables
 
     def _local_services(self, shard: str, root: Path, tables: dict[str, Any]) -> None:
-        self._write(Stores(tables, root, root / DATA_DIR), self._parts(shard, FILE))
+        self._write(ServiceStores(tables, root, root / DATA_DIR), self._parts(shard, FILE))
         for part in self._parts(shard, KEY_FILE):
             _write_private(root / KEYS_DIR / part.name, self.backup.content(part))
         if tables:
             _write_private(root / CONFIG_FILE, [tomli_w.dumps(tables).encode()])
 
-    def _write(self, stores: Stores, parts: Iterable[StorePart]) -> None:
+    def _write(self, stores: ServiceStores, parts: Iterable[StorePart]) -> None:
         for part in parts:
             if part.kind == FILE:
                 _write_private(stores.path_of(part.service, part.name), self.backup.content(part))
 
-    def _mark_fix(self, shard: str, stores: Stores, loads: Iterable[tuple[str, StorePart]]) -> None:
+    def _mark_fix(
+        self, shard: str, stores: ServiceStores, loads: Iterable[tuple[str, StorePart]]
+    ) -> None:
         """Mark for the FIX gateway that its store went back, unless it is a kept database."""
         parts = [part for part in self._parts(shard, FILE, DATABASE) if part.service == FIX]
         kept = {part.name for part in parts if part.kind == DATABASE} - {x.name for _, x in loads}
@@ -242,7 +246,7 @@ class Restore(NamedTuple):
             self.notes.append("FIX clients must log on with ResetSeqNumFlag=Y")
 
     def _loads(
-        self, shards: Mapping[str, Stores], names: Sequence[str] = ()
+        self, shards: Mapping[str, ServiceStores], names: Sequence[str] = ()
     ) -> list[tuple[str, StorePart]]:
         """Each database to fill and its dump. Raises BackupError unless all can be."""
         dumps = {part.name: part for part in self.backup.manifest.stores if part.kind == DUMP}

@@ -50,7 +50,7 @@ class PkiError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Identity:
+class CertificateInfo:
     """The subject, names, expiry and revocation state of a certificate file of `exctl pki`.
 
     path: of the certificate.
@@ -80,7 +80,7 @@ def init(
     operators: Sequence[str] = (OPERATOR,),
     addresses: Sequence[str] = ("127.0.0.1",),
     days: int = DAYS,
-) -> list[Identity]:
+) -> list[CertificateInfo]:
     """Make an authority and the identities of a new cluster in an empty or new directory.
 
     Args:
@@ -116,7 +116,7 @@ def init(
 
 def issue(
     directory: Path, role: str, name: str, *, addresses: Sequence[str] = (), days: int = DAYS
-) -> Identity:
+) -> CertificateInfo:
     """One more identity, signed by the authority in `directory`.
 
     Args:
@@ -158,7 +158,7 @@ def issue(
     return _identity(directory / f"{name}.pem", certificate)
 
 
-def renew(old: Path, new: Path, *, days: int = DAYS) -> list[Identity]:
+def renew(old: Path, new: Path, *, days: int = DAYS) -> list[CertificateInfo]:
     """The identities of `old` once more in an empty or new directory, valid from now on.
 
     The authority keeps its key and its name, so that nodes with old and with new certificates trust
@@ -186,7 +186,7 @@ def renew(old: Path, new: Path, *, days: int = DAYS) -> list[Identity]:
     return made
 
 
-def revoke(directory: Path, name: str) -> Identity:
+def revoke(directory: Path, name: str) -> CertificateInfo:
     """Add the certificate of `name`, and those that it replaced, to the revocation list.
 
     Raises PkiError: there is no authority or no such certificate, or it is revoked already.
@@ -208,7 +208,7 @@ def revoke(directory: Path, name: str) -> Identity:
     return _identity(path, certificate, rows)
 
 
-def show(directory: Path) -> list[Identity]:
+def show(directory: Path) -> list[CertificateInfo]:
     """What every certificate in a directory says, the authority's first.
 
     Raises PkiError if there is none, or a .pem file is no certificate.
@@ -245,7 +245,7 @@ def _make_directory(path: Path) -> None:
 # Each has a name of its own: TLS looks for an issuer by name, and takes the first of two.
 def _make_authority(
     directory: Path, subject: x509.Name, key: ec.EllipticCurvePrivateKey, days: int
-) -> Identity:
+) -> CertificateInfo:
     certificate = (
         _builder(subject, subject, key.public_key(), days)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
@@ -347,7 +347,7 @@ def _revoked(directory: Path) -> list[x509.RevokedCertificate]:
 
 def _identity(
     path: Path, certificate: x509.Certificate, revoked: Sequence[x509.RevokedCertificate] = ()
-) -> Identity:
+) -> CertificateInfo:
     common = certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     names: list[str] = []
     is_authority = False
@@ -356,7 +356,7 @@ def _identity(
             names = [str(name.value) for name in extension.value]
         elif isinstance(extension.value, x509.BasicConstraints):
             is_authority = extension.value.ca
-    return Identity(
+    return CertificateInfo(
         path,
         str(common[0].value) if common else "",
         tuple(names),

@@ -18,7 +18,7 @@ _ZERO = Decimal(0)
 _NO_FEES = FeeSchedule(0, 0, 0, 0, 0)
 
 
-class _Claim(NamedTuple):
+class _OrderExposure(NamedTuple):
     """The buying power that an open order uses: its open quantity and the price it counts at."""
 
     order: OwnOrder
@@ -41,7 +41,7 @@ def _kind(order: OwnOrder) -> str:
     return "immediate" if order.price is None or order.tif in {"ioc", "fok"} else "limit"
 
 
-def _without_smaller_twins(claims: dict[int, _Claim]) -> list[_Claim]:
+def _without_smaller_twins(claims: dict[int, _OrderExposure]) -> list[_OrderExposure]:
     """Only one of two orders that cancel each other can fill."""
     left_out = set()
     for claim in claims.values():
@@ -94,7 +94,9 @@ class BuyingPower:
             qty = a.number("cash_qty", order.terms["cash_qty"]) / self._value(symbol, price)
         held, claims = self._held(symbol), self._claims(symbol)
         before = self._needed(symbol, held, claims)
-        needed = self._needed(symbol, held, claims | {order.number: _Claim(order, qty, price)})
+        needed = self._needed(
+            symbol, held, claims | {order.number: _OrderExposure(order, qty, price)}
+        )
         if needed <= before:
             return False
         for other in self._venue.contracts.keys() - {symbol}:
@@ -105,20 +107,20 @@ class BuyingPower:
         position = Decimal(self._venue.market.position(self._own.member, symbol))
         return position / self._venue.contracts[symbol].unit
 
-    def _claims(self, symbol: str) -> dict[int, _Claim]:
+    def _claims(self, symbol: str) -> dict[int, _OrderExposure]:
         return {
-            x.order.number: _Claim(x.order, x.left, self._price_of(x.order, x.price))
+            x.order.number: _OrderExposure(x.order, x.left, self._price_of(x.order, x.price))
             for x in self._own.resting(symbol)
             if _can_open(x.order)
         }
 
-    def _needed(self, symbol: str, held: Decimal, claims: dict[int, _Claim]) -> Decimal:
+    def _needed(self, symbol: str, held: Decimal, claims: dict[int, _OrderExposure]) -> Decimal:
         """The value of the position if all buys fill, or if all sales do, whichever is larger.
 
         Each kind of order can close the position once for free, so that a target, a stop and a
         market order to leave all pass.
         """
-        groups: dict[tuple[str, str], list[_Claim]] = {}
+        groups: dict[tuple[str, str], list[_OrderExposure]] = {}
         for claim in _without_smaller_twins(claims):
             groups.setdefault((claim.order.side, _kind(claim.order)), []).append(claim)
         mark = self._mark(symbol)

@@ -16,7 +16,7 @@ _WIDTH, _LEFT, _RIGHT, _TOP, _AXIS = 1000, 80, 985, 30, 22
 _TIME_LABELS = 6
 
 
-class Line(NamedTuple):
+class ChartSeries(NamedTuple):
     """One series of a report's chart.
 
     `shape` is "line", "area" down to zero, or "steps" that hold until the next point.
@@ -28,7 +28,7 @@ class Line(NamedTuple):
     shape: str = "line"
 
 
-class Marks(NamedTuple):
+class TradeMarkers(NamedTuple):
     """Trade markers on a report's chart: triangles that point up or down."""
 
     name: str
@@ -37,7 +37,7 @@ class Marks(NamedTuple):
     points_up: bool
 
 
-class _Frame:
+class _PlotArea:
     """The plot area of an SVG chart. It maps times and values to coordinates, and draws."""
 
     def __init__(self, span_ns: tuple[int, int], values: Sequence[float], height: int) -> None:
@@ -65,7 +65,7 @@ class _Frame:
             place = f'x="{_LEFT + (_RIGHT - _LEFT) * share:.0f}" y="{self._bottom + 17}"'
             yield f'<text {place} text-anchor="{anchor}">{label}</text>'
 
-    def line(self, line: Line) -> str:
+    def line(self, line: ChartSeries) -> str:
         (x, y), *rest = ((self.x(ts_ns), self.y(value)) for ts_ns, value in line.points)
         move = "H{:.1f}V{:.1f}" if line.shape == "steps" else "L{:.1f},{:.1f}"
         path = f"M{x:.1f},{y:.1f}" + "".join(move.format(*place) for place in rest)
@@ -75,7 +75,7 @@ class _Frame:
         area = f"{path}V{self.y(0):.1f}H{x:.1f}Z"
         return f'<path d="{area}" fill="{line.color}" fill-opacity=".15"/>{stroke}'
 
-    def marks(self, marks: Marks) -> str:
+    def marks(self, marks: TradeMarkers) -> str:
         """The tip of each triangle is at its price."""
         sides = "l-4,7h8z" if marks.points_up else "l-4,-7h8z"
         path = "".join(
@@ -87,17 +87,17 @@ class _Frame:
 def chart(
     title: str,
     span_ns: tuple[int, int],
-    lines: Sequence[Line],
-    marks: Sequence[Marks] = (),
+    lines: Sequence[ChartSeries],
+    marks: Sequence[TradeMarkers] = (),
     height: int = 260,
 ) -> str:
     """Nothing if it has no points."""
     lines, marks = [x for x in lines if x.points], [x for x in marks if x.points]
-    series: list[Line | Marks] = [*lines, *marks]
+    series: list[ChartSeries | TradeMarkers] = [*lines, *marks]
     if not series:
         return ""
     values = [value for one in series for _, value in one.points]
-    frame = _Frame(span_ns, values + [0.0] * any(x.shape != "line" for x in lines), height)
+    frame = _PlotArea(span_ns, values + [0.0] * any(x.shape != "line" for x in lines), height)
     legend = "".join(
         f'<tspan dx="14" fill="{one.color}">{_symbol(one)} {escape(one.name)}</tspan>'
         for one in series
@@ -114,5 +114,5 @@ def chart(
     return f'<svg class="wide" viewBox="0 0 {_WIDTH} {height}" role="img">{"".join(parts)}</svg>'
 
 
-def _symbol(series: Line | Marks) -> str:
-    return "—" if isinstance(series, Line) else "▲" if series.points_up else "▼"
+def _symbol(series: ChartSeries | TradeMarkers) -> str:
+    return "—" if isinstance(series, ChartSeries) else "▲" if series.points_up else "▼"

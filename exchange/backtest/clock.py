@@ -12,7 +12,7 @@ from typing import Any
 from exchange.sim import arguments as a
 
 
-class Clock:
+class SimulatedClock:
     """A backtest's simulated clock: a queue of callbacks that run in time order.
 
     Callbacks of one time run in the order in which they were scheduled.
@@ -35,10 +35,10 @@ class Clock:
             call(*arguments)
 
 
-class Link:
+class DelayedConnection:
     """One direction of a simulated connection, with latency. Messages keep their order."""
 
-    def __init__(self, clock: Clock, latency: a.Duration, seed: str) -> None:
+    def __init__(self, clock: SimulatedClock, latency: a.Duration, seed: str) -> None:
         """`latency` is a duration, or a range such as "1ms..3ms" to draw from uniformly."""
         bounds = latency.split("..", 1) if isinstance(latency, str) else [latency]
         delays = [0 if bound == "0" else a.nanoseconds(bound) for bound in bounds]
@@ -54,10 +54,10 @@ class Link:
         self._clock.at(self.last_arrival_ns, call, *arguments)
 
 
-class FlushableLink(Link):
+class FlushableConnection(DelayedConnection):
     """A simulated connection whose delayed messages can also be delivered at once."""
 
-    def __init__(self, clock: Clock, latency: a.Duration, seed: str) -> None:
+    def __init__(self, clock: SimulatedClock, latency: a.Duration, seed: str) -> None:
         super().__init__(clock, latency, seed)
         self.in_flight: deque[tuple[Callable[..., object], tuple[Any, ...]]] = deque()
         self._sent = 0

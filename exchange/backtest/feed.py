@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import Any
 
-from exchange.backtest.clock import Clock, Link
+from exchange.backtest.clock import DelayedConnection, SimulatedClock
 
 LATENCY_NS = 1_000_000
 """Of data without arrival times, and at most of what the strategy's own orders change."""
 
 
-class Feed:
+class DelayedFeed:
     """The simulated market data feed of a strategy, which delays books and trades.
 
     With recorded times, each instrument's books and its trades keep their own order.
@@ -20,7 +20,7 @@ class Feed:
         recorded: `Player.arrivals` of the instruments whose recorded times count.
     """
 
-    def __init__(self, clock: Clock, link: Link) -> None:
+    def __init__(self, clock: SimulatedClock, link: DelayedConnection) -> None:
         self._clock, self._link = clock, link
         self.recorded: dict[str, Callable[[], tuple[int, int, int]]] = {}
         self._last_ns: dict[object, int] = {}

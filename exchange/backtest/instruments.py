@@ -37,7 +37,7 @@ _NO_SYMBOL = re.compile(
 )
 
 
-class Key(NamedTuple):
+class InstrumentKey(NamedTuple):
     """The identity of an instrument in a market data source: venue, symbol and contract.
 
     Attributes:
@@ -53,10 +53,10 @@ class Key(NamedTuple):
         return [plain(self.symbol), plain(f"{self.venue}:{self.symbol}")]
 
 
-class Description(msgspec.Struct, frozen=True):
+class InstrumentMetadata(msgspec.Struct, frozen=True):
     """An instrument's metadata in a saved event table. `day` and `layout` are as in `Track`."""
 
-    key: Key
+    key: InstrumentKey
     stated: Terms
     guessed: Terms
     day: date | None = None
@@ -85,7 +85,7 @@ def _split(venue: str, symbol: str) -> tuple[str, str] | None:
     return split_pair(symbol, is_binance=venue in {"binance", "binance-futures"})
 
 
-def guess_terms(key: Key) -> Terms:
+def guess_terms(key: InstrumentKey) -> Terms:
     """What the names of a crypto venue and symbol suggest."""
     symbol = key.symbol.upper()
     kind = "future" if re.search(r"(\d|_[CN][WQ])$", symbol) else "perpetual"
@@ -106,7 +106,7 @@ def guess_terms(key: Key) -> Terms:
     return {"kind": kind} if is_derivative else {}
 
 
-def guess_basic_terms(key: Key) -> Terms:
+def guess_basic_terms(key: InstrumentKey) -> Terms:
     """The guesses of edition 0.3, which knows no contract sizes, linear swaps or Huobi."""
     symbol = key.symbol.upper()
     terms: Terms = {"currency": "USD", "multiplier": 1, "base_asset": "", "inverse": False}
@@ -144,17 +144,17 @@ def _term(name: str, value: Any) -> object:
     return text.lower() if name == "venue" else text.upper()
 
 
-class Definitions(msgspec.Struct, forbid_unknown_fields=True):
+class DefinitionFile(msgspec.Struct, forbid_unknown_fields=True):
     """An instrument definition file: terms by instrument, and names of the source's columns."""
 
     instruments: dict[str, Terms] = {}
     columns: dict[str, str] = {}
 
 
-def read_definitions(path: Path) -> Definitions:
+def read_definitions(path: Path) -> DefinitionFile:
     """A TOML file. Raises DataError."""
     try:
-        found = documents.load(path, Definitions, parse_float=Decimal)
+        found = documents.load(path, DefinitionFile, parse_float=Decimal)
     except OperatorFault as error:
         raise m.DataError(str(error)) from error
     for name, terms in found.instruments.items():

@@ -13,7 +13,7 @@ from exchange.sim.arguments import Memo
 _NONE = Decimal(0)
 
 
-class Marks:
+class MarkPrices:
     """The mark prices at which a backtest values positions.
 
     A mark is the midpoint; without one, the newer of the last midpoint and the last trade.

@@ -25,7 +25,7 @@ UNLIMITED = Decimal(10**15)
 _NO_ASK = 1 << 200
 
 
-class Venue(Protocol):
+class MirrorTarget(Protocol):
     """Where a book mirror sends the orders of one instrument: a simulated or running venue.
 
     Numbers are in the units of messages. A finished order may be named again.
@@ -50,7 +50,7 @@ class Venue(Protocol):
         """Halt or resume trading."""
 
 
-class Guests(Protocol):
+class UserOrders(Protocol):
     """A book mirror's view of the users' own orders, which rest among the recorded ones."""
 
     def rest_at(self, side: int, price: int) -> bool:
@@ -60,7 +60,7 @@ class Guests(Protocol):
         """Move those at a price to the back of its queue."""
 
 
-class _Order(msgspec.Struct, gc=False):
+class _MirroredOrder(msgspec.Struct, gc=False):
     """A recorded order that the mirror has placed at the venue.
 
     `total` is the order quantity at the venue, which includes what has traded.
@@ -73,7 +73,7 @@ class _Order(msgspec.Struct, gc=False):
     handle: Any = None
 
 
-class Mirror:
+class BookMirror:
     """Reproduces one instrument's recorded order book and trades as orders at a venue.
 
     While the recording is halted or crossed, so is the venue, and new orders wait here.
@@ -83,15 +83,17 @@ class Mirror:
         last_price: of the last recorded trade or bar.
     """
 
-    def __init__(self, venue: Venue, contract: m.Contract, guests: Guests | None = None) -> None:
+    def __init__(
+        self, venue: MirrorTarget, contract: m.Contract, guests: UserOrders | None = None
+    ) -> None:
         self._venue, self._tick = venue, int(contract.tick * m.ONE)
-        self._orders: dict[int, _Order] = {}
-        self._levels: dict[int, dict[int, dict[int, _Order]]] = {BID: {}, ASK: {}}
+        self._orders: dict[int, _MirroredOrder] = {}
+        self._levels: dict[int, dict[int, dict[int, _MirroredOrder]]] = {BID: {}, ASK: {}}
         self._best = {BID: 0, ASK: _NO_ASK}  # may be a level that has gone; see `best`
         self._guests = guests
         self._gone = {BID: 0, ASK: _NO_ASK}  # the level that was removed last
         self._anonymous = count(-1, -1)
-        self._waiting: dict[int, _Order] = {}
+        self._waiting: dict[int, _MirroredOrder] = {}
         self._fills: dict[int, int] = {}
         self._is_halted = False
         self.is_open = True
@@ -218,7 +220,7 @@ class Mirror:
 
     def _add(self, reference: int, side: int, price: int, qty: int) -> None:
         self._has_book = True
-        order = self._orders[reference] = _Order(side, price, qty, qty)
+        order = self._orders[reference] = _MirroredOrder(side, price, qty, qty)
         level = self._levels[side].get(price)
         if level is not None:
             level[reference] = order
@@ -233,7 +235,7 @@ class Mirror:
         else:
             self._waiting[id(order)] = order
 
-    def _reduce(self, reference: int, order: _Order, qty: int) -> None:
+    def _reduce(self, reference: int, order: _MirroredOrder, qty: int) -> None:
         if qty < order.left:
             order.left -= qty
             order.total -= qty
@@ -251,7 +253,7 @@ class Mirror:
         else:
             self._venue.cancel(order.handle)
 
-    def _execute(self, reference: int, order: _Order, qty: int) -> None:
+    def _execute(self, reference: int, order: _MirroredOrder, qty: int) -> None:
         """What exceeds the order's displayed quantity came from its reserve."""
         if not qty:
             return

@@ -24,7 +24,7 @@ _DAILY_NS = 20 * 3_600 * NS_PER_S
 _WIND_DOWN_NS = 60 * NS_PER_S
 
 
-class Valuations:
+class PnlSeries:
     """A backtest's P&L over time, from which returns, drawdowns and the Sharpe ratio follow.
 
     It begins with 0. No interest is deducted in the Sharpe ratio.

@@ -7,7 +7,7 @@ from decimal import Decimal
 from html import escape
 from typing import Any
 
-from exchange.backtest.chart import BLUE, GREEN, GREY, RED, Line, Marks, Points, chart
+from exchange.backtest.chart import BLUE, GREEN, GREY, RED, ChartSeries, Points, TradeMarkers, chart
 from exchange.backtest.results import HORIZONS, Results
 from exchange.backtest.round_trips import RoundTrip
 from exchange.backtest.strategy import Fill
@@ -181,26 +181,29 @@ def _charts(results: Results) -> Iterator[str]:
         for point, gain in zip(points, results.buy_and_hold()[first:], strict=True)
     ]
     own = [(x.ts_ns, base + float(x.pnl)) for x in points]
-    lines = [Line(results.strategy, BLUE, own), Line("buy and hold", GREY, held if capital else ())]
+    lines = [
+        ChartSeries(results.strategy, BLUE, own),
+        ChartSeries("buy and hold", GREY, held if capital else ()),
+    ]
     if results.fills or capital:
         yield chart("Equity" if base else "P&L after fees", span_ns, lines, height=300)
     if results.max_drawdown:
         title = "Drawdown, %" if base else "Drawdown"
-        falls = Line("", RED, _drawdowns(results, base)[first:], "area")
+        falls = ChartSeries("", RED, _drawdowns(results, base)[first:], "area")
         yield chart(title, span_ns, [falls], height=150)
     for symbol in results.contracts:
         prices = [(x.ts_ns, float(x.marks[symbol])) for x in points if x.marks[symbol]]
         fills = [x for x in results.fills if x.symbol == symbol]
         every = len(fills) // FILLS_SHOWN + 1
         marks = [
-            Marks(side, color, _fill_points(fills, side)[::every], points_up=side == "buy")
+            TradeMarkers(side, color, _fill_points(fills, side)[::every], points_up=side == "buy")
             for side, color in (("buy", GREEN), ("sell", RED))
         ]
         title = f"Price of {symbol}" + f", with one fill in {every}" * (every > 1)
-        yield chart(title, span_ns, [Line("", GREY, prices)], marks, height=300)
+        yield chart(title, span_ns, [ChartSeries("", GREY, prices)], marks, height=300)
         positions = [(x.ts_ns, float(x.positions[symbol])) for x in points]
         if any(qty for _, qty in positions):
-            steps = Line("", BLUE, positions, "steps")
+            steps = ChartSeries("", BLUE, positions, "steps")
             yield chart(f"Position in {symbol}", span_ns, [steps], height=130)
 
 

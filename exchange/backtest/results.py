@@ -14,7 +14,7 @@ import pyarrow as pa
 
 from exchange.backtest import messages as m
 from exchange.backtest.messages import COIN_PLACES, Contract
-from exchange.backtest.performance import Valuations
+from exchange.backtest.performance import PnlSeries
 from exchange.backtest.round_trips import Dividend, RoundTrip, round_trips
 from exchange.backtest.simulated import SimulatedVenue
 from exchange.backtest.strategy import Fill
@@ -96,7 +96,7 @@ class Results:
     largest_exposure: Decimal = _ZERO
     bars: int = 0
     ambiguous_bars: int = 0
-    valuations: Valuations = field(default_factory=Valuations, repr=False, compare=False)
+    valuations: PnlSeries = field(default_factory=PnlSeries, repr=False, compare=False)
 
     @property
     def edition(self) -> str:
@@ -208,7 +208,7 @@ def frame_of(columns: Mapping[str, Any], library: str) -> Any:
     return table.to_pandas() if library == "pandas" else table
 
 
-class Recorder:
+class PnlRecorder:
     """Records a strategy's fills, cash and P&L during a backtest, to build its results.
 
     Attributes:

@@ -15,20 +15,20 @@ from msgspec.structs import replace
 from exchange.backtest import messages as m
 from exchange.backtest import run_notes
 from exchange.backtest.buying_power import BuyingPower
-from exchange.backtest.clock import FlushableLink, Link
+from exchange.backtest.clock import DelayedConnection, FlushableConnection
 from exchange.backtest.events import blocks as b
 from exchange.backtest.feed import LATENCY_NS
-from exchange.backtest.marks import Marks
+from exchange.backtest.marks import MarkPrices
 from exchange.backtest.messages import Contract
 from exchange.backtest.mirror import UNLIMITED
 from exchange.backtest.readers.recording import Recording
 from exchange.backtest.replay.bar_replay import BarReplay, trades_on_bars
-from exchange.backtest.replay.bookless import Bookless, fills_without_book
+from exchange.backtest.replay.bookless import TradeOnlyFills, fills_without_book
 from exchange.backtest.replay.perpetual import MarginedPerpetual
 from exchange.backtest.replay.player import Player, blocks_of, player_for
 from exchange.backtest.replay.recorded_orders import RecordedOrders
 from exchange.backtest.replay.shared_market import SharedMarket
-from exchange.backtest.results import Recorder, Results
+from exchange.backtest.results import PnlRecorder, Results
 from exchange.backtest.simulated import MEMBER, SimulatedSession, SimulatedVenue
 from exchange.backtest.strategy import Strategy
 from exchange.model.enums import AssetClass
@@ -115,9 +115,9 @@ class Backtest:
         self._agents: list[SimulatedSession] = []
         self._recorded: dict[str, RecordedOrders] = {}
         self._prices: dict[str, Callable[[], tuple[int, int, int]]] = {}
-        self._bookless: dict[str, Bookless] = {}
+        self._bookless: dict[str, TradeOnlyFills] = {}
         self._margined: dict[str, MarginedPerpetual] = {}
-        self._marks = Marks(self._venue, self._prices)
+        self._marks = MarkPrices(self._venue, self._prices)
         self._has_run = self._is_exhausted = False
         a.check_names("symbol", terms or {}, (one.contract.symbol for one in self._recordings))
         if leverage:
@@ -214,7 +214,7 @@ class Backtest:
         self._has_run, start_ns = True, max(start_ns, self._clock.now_ns)
         end_ns = start_ns + a.nanoseconds(duration) if duration else 0
         own = self._venue.own = SimulatedSession(strategy, self._venue, MEMBER, self._links)
-        recorder = Recorder(self._venue, MEMBER, type(strategy).__name__, self._marks.of)
+        recorder = PnlRecorder(self._venue, MEMBER, type(strategy).__name__, self._marks.of)
         own.on_fill, results = recorder.on_fill, recorder.results
         results.settings = run_notes.settings(
             strategy, self._recordings, self._market, self._latencies
@@ -258,7 +258,7 @@ class Backtest:
         if not own.sent:
             results.notes += run_notes.idle_callbacks(own, [] if self._agents else self._recordings)
 
-    def _give_account(self, own: SimulatedSession, recorder: Recorder) -> None:
+    def _give_account(self, own: SimulatedSession, recorder: PnlRecorder) -> None:
         own.cash, own.mark = recorder.cash, self._marks.of
         if own.cash > 0:
             equity, is_limited = recorder.equity, self._is_limited()
@@ -274,9 +274,11 @@ class Backtest:
                 return False
         return True
 
-    def _prepare_bars(self, own: SimulatedSession, recorder: Recorder) -> None:
+    def _prepare_bars(self, own: SimulatedSession, recorder: PnlRecorder) -> None:
         feed, requests, reports = self._links
-        if not (isinstance(requests, FlushableLink) and isinstance(reports, FlushableLink)):
+        if not (
+            isinstance(requests, FlushableConnection) and isinstance(reports, FlushableConnection)
+        ):
             return
         reaction_ns = max(feed.longest_ns, reports.longest_ns) + requests.longest_ns
         links, prices = (requests, reports), self._marks.of_bars
@@ -286,7 +288,7 @@ class Backtest:
                 bars.add(recording)
         bars.on_close, recorder.on_bars = recorder.sample, bars.markets
 
-    def _prepare(self, recording: Recording, own: SimulatedSession, recorder: Recorder) -> None:
+    def _prepare(self, recording: Recording, own: SimulatedSession, recorder: PnlRecorder) -> None:
         """Connect what follows a recording's trades, funding and dividends."""
         venue, symbol = self._venue, recording.contract.symbol
         orders = self._recorded[symbol]
@@ -298,7 +300,7 @@ class Backtest:
             orders.followers.append(pay_dividend)
         if fills_without_book(recording, self._edition):
             if not on_bars:
-                self._bookless[symbol] = Bookless(venue, own, orders)
+                self._bookless[symbol] = TradeOnlyFills(venue, own, orders)
         elif not recording.has_book:
             orders.ignores_unsided_trades = True
         if view := self._market.engine.perpetual(self._market.instrument(symbol).instrument_id):
@@ -331,7 +333,7 @@ class Backtest:
         self,
         player: Player,
         own: SimulatedSession,
-        recorder: Recorder,
+        recorder: PnlRecorder,
         times: tuple[int, int],
         progress: Callable[[float], None] | None,
     ) -> None:
@@ -452,11 +454,17 @@ class Backtest:
         self._clock.run_before(ts_ns + 1)
         self._clock.now_ns = max(self._clock.now_ns, ts_ns)
 
-    def _connect(self, feed: a.Duration, orders: a.Duration) -> tuple[Link, Link, Link]:
+    def _connect(
+        self, feed: a.Duration, orders: a.Duration
+    ) -> tuple[DelayedConnection, DelayedConnection, DelayedConnection]:
         clock, seed = self._clock, self._seed
-        link = FlushableLink if any(one.has_bars for one in self._recordings) else Link
+        link = (
+            FlushableConnection
+            if any(one.has_bars for one in self._recordings)
+            else DelayedConnection
+        )
         return (
-            Link(clock, feed, f"feed {seed}"),
+            DelayedConnection(clock, feed, f"feed {seed}"),
             link(clock, orders, f"requests {seed}"),
             link(clock, orders, f"reports {seed}"),
         )

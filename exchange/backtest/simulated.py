@@ -11,8 +11,8 @@ from typing import Any, NamedTuple, Protocol
 import msgspec
 
 from exchange.backtest import messages as m
-from exchange.backtest.clock import Clock, Link
-from exchange.backtest.feed import Feed
+from exchange.backtest.clock import DelayedConnection, SimulatedClock
+from exchange.backtest.feed import DelayedFeed
 from exchange.backtest.messages import COIN_PLACES, Contract
 from exchange.backtest.mirror import TAKER
 from exchange.backtest.strategy import Fill, OwnOrder, PublicTrade, Session, Strategy
@@ -22,7 +22,7 @@ from exchange.model.money.perpetual import PaymentCause
 from exchange.model.money.risk_event import VariationSettled
 from exchange.model.notation.decimals import decimal_of
 from exchange.model.notation.price_scale import PriceScale
-from exchange.model.orders.term_table import NAMED_TERMS, Unit
+from exchange.model.orders.term_table import NAMED_TERMS, TermUnit
 from exchange.model.orders.terms import NO_TERMS
 from exchange.model.reject import RejectReason
 from exchange.model.venue.editions import default_of
@@ -42,10 +42,10 @@ _HALTED = RejectReason.INSTRUMENT_HALTED.name
 _POST_ONLY = int(OrderFlag.POST_ONLY)
 _make: Any = tuple.__new__  # a named tuple, in a third of the time of its constructor
 _ENDED = {"filled", "canceled", "expired"}
-_QUANTITIES = {"qty", *(term.sim for term in NAMED_TERMS if term.unit is Unit.QUANTITY)}
+_QUANTITIES = {"qty", *(term.sim for term in NAMED_TERMS if term.unit is TermUnit.QUANTITY)}
 
 
-class Resting(msgspec.Struct):
+class RestingOrder(msgspec.Struct):
     """A strategy's open order as the backtest's engine has it now."""
 
     order: OwnOrder
@@ -55,7 +55,7 @@ class Resting(msgspec.Struct):
     is_triggered: bool = False
 
 
-class Gate(NamedTuple):
+class OrderHandlers(NamedTuple):
     """The callbacks that take a strategy's orders, cancels and replaces for one instrument."""
 
     enter: Callable[[OwnOrder], None]
@@ -63,7 +63,7 @@ class Gate(NamedTuple):
     replace: Callable[[OwnOrder, dict[str, Any]], None]
 
 
-class Funds(Protocol):
+class CapitalCheck(Protocol):
     """Sizes and limits a strategy's orders by its capital.
 
     `price` is None where the order has no limit.
@@ -95,7 +95,7 @@ class SimulatedVenue:
     """
 
     def __init__(self, market: Market) -> None:
-        self.market, self.clock = market, Clock(market.now_ns)
+        self.market, self.clock = market, SimulatedClock(market.now_ns)
         self.log = market._log  # noqa: SLF001 - the native replay writes to it too
         self.has_terms, self.defers = False, True
         self.player: Any = None
@@ -291,14 +291,18 @@ class SimulatedSession(Session):
     """
 
     def __init__(
-        self, strategy: Strategy, venue: SimulatedVenue, member: str, links: tuple[Link, Link, Link]
+        self,
+        strategy: Strategy,
+        venue: SimulatedVenue,
+        member: str,
+        links: tuple[DelayedConnection, DelayedConnection, DelayedConnection],
     ) -> None:
         super().__init__(strategy, venue.contracts)
         self.member, self._venue, self._market = member, venue, venue.market
-        self.feed, (self.requests, self.reports) = Feed(venue.clock, links[0]), links[1:]
-        self.direct = Gate(self.enter, self._cancel, self._replace)
-        self.gates: dict[str, Gate] = {}
-        self.funds: Funds | None = None
+        self.feed, (self.requests, self.reports) = DelayedFeed(venue.clock, links[0]), links[1:]
+        self.direct = OrderHandlers(self.enter, self._cancel, self._replace)
+        self.gates: dict[str, OrderHandlers] = {}
+        self.funds: CapitalCheck | None = None
         self.mark: Callable[[str], Decimal] = super().price_without_book
         self.traded: dict[str, Decimal] = defaultdict(Decimal)
         self.shows_orders = False
@@ -311,7 +315,7 @@ class SimulatedSession(Session):
         self.on_fill: Callable[[Fill], None] | None = None
         self.sent = 0
         self.rejections: Counter[str] = Counter()
-        self._open: dict[int, Resting] = {}  # by number
+        self._open: dict[int, RestingOrder] = {}  # by number
         self._published: dict[str, Any] = {}
         self._burst = (0, 0)
         venue.sessions.append(self)
@@ -476,7 +480,7 @@ class SimulatedSession(Session):
         order = OwnOrder(0, fill.symbol, fill.side, fill.qty, None, "ioc", post_only=False)
         self._report_fill(order, fill)
 
-    def in_engine(self, order: OwnOrder) -> Resting | None:
+    def in_engine(self, order: OwnOrder) -> RestingOrder | None:
         """An order, if it is open in the engine."""
         return self._open.get(order.number)
 
@@ -484,7 +488,7 @@ class SimulatedSession(Session):
         """Whether an order has lately been filled completely."""
         return number in self._filled
 
-    def resting(self, symbol: str, side: str = "") -> list[Resting]:
+    def resting(self, symbol: str, side: str = "") -> list[RestingOrder]:
         """The open orders of a side, or of both."""
         orders = self._open.values()
         return [
@@ -583,7 +587,7 @@ class SimulatedSession(Session):
         if result.reason:
             self.reject(order, result.reason)
         else:
-            self._open[order.number] = Resting(order, result.order_id, order.qty, order.price)
+            self._open[order.number] = RestingOrder(order, result.order_id, order.qty, order.price)
             self._venue.resting[result.order_id] = self, order
             self.reports.send(self.deliver_status, order, "open")
         if self._is_only_one_fill(order, result):
@@ -623,7 +627,7 @@ class SimulatedSession(Session):
         self.reports.send(self.deliver_change, order, changes, result.reason)
         self._venue.route(result)
 
-    def _refusal_of_change(self, resting: Resting, changes: dict[str, Any]) -> str:
+    def _refusal_of_change(self, resting: RestingOrder, changes: dict[str, Any]) -> str:
         order = resting.order
         if "price" in changes and self._venue.would_collect(order.symbol):
             return _HALTED

@@ -94,7 +94,7 @@ class PublicTrade(msgspec.Struct, frozen=True, gc=False):
     aggressor: str
 
 
-class _Reading:
+class _ReadOnlyAttribute:
     """A descriptor for a strategy's read-only attributes, such as its position.
 
     A strategy that assigns an attribute of this name has only its own.
@@ -150,13 +150,13 @@ class Strategy:
         super().__init_subclass__(**options)
         for name in {"cash", "equity", "history"} & _assigned_names(cls):
             if inspect.getattr_static(cls, name) is vars(Strategy)[name]:
-                setattr(cls, name, _Reading(None))
+                setattr(cls, name, _ReadOnlyAttribute(None))
 
     @classmethod
     def parameters(cls) -> dict[str, Any]:
         """The parameters and their defaults."""
         public = {name: getattr(cls, name) for name in dir(cls) if not name.startswith("_")}
-        computed = property, _Reading
+        computed = property, _ReadOnlyAttribute
         return {k: v for k, v in public.items() if not (callable(v) or isinstance(v, computed))}
 
     def on_start(self) -> None:
@@ -196,12 +196,12 @@ class Strategy:
         """The instruments of the run, by symbol."""
         return self.session.contracts
 
-    @_Reading
+    @_ReadOnlyAttribute
     def cash(self) -> Decimal:
         """The money at the start, less what the fills that have arrived cost, with payments."""
         return self.session.cash
 
-    @_Reading
+    @_ReadOnlyAttribute
     def equity(self) -> Decimal:
         """`cash` and the positions at their present prices."""
         return self.session.equity()

@@ -63,7 +63,7 @@ class AwayFill(NamedTuple):
         return trimmed_text(Decimal(f"{Decimal(self.gross) / Decimal(self.qty) / multiplier:.15g}"))
 
 
-class Booking(NamedTuple):
+class AwayFillBooking(NamedTuple):
     """A fill at an external venue, with the account and the child order that it is booked to."""
 
     fill: AwayFill
@@ -71,7 +71,7 @@ class Booking(NamedTuple):
     child_id: str
 
 
-def booking(events: Sequence[Event]) -> Booking | None:
+def booking(events: Sequence[Event]) -> AwayFillBooking | None:
     """Return the external fill booked by one command's events, or None.
 
     The transfer must touch exactly one account. Members cannot make such a transfer, so they cannot
@@ -83,10 +83,10 @@ def booking(events: Sequence[Event]) -> Booking | None:
         return None
     has_asset = len(legs) > 1 or isinstance(legs[0], PositionAdjusted)
     fill = AwayFill.of(legs[0].reason) if has_asset else None
-    return Booking(fill, legs[0].account_id, request_id) if fill else None
+    return AwayFillBooking(fill, legs[0].account_id, request_id) if fill else None
 
 
-def bookings(batch: EventBatch) -> Iterator[tuple[range, Booking]]:
+def bookings(batch: EventBatch) -> Iterator[tuple[range, AwayFillBooking]]:
     """Yield (event sequence range, booking) for each external fill in a batch."""
     for _, group in groupby(batch.of_kinds(KINDS), attrgetter("command_no")):
         records = list(group)

@@ -22,8 +22,8 @@ from exchange.client.display.methods import twin
 from exchange.client.errors import read_fault
 from exchange.client.loop_thread import LoopThread
 from exchange.client.transport.caller import CLIENT_CLOSED
-from exchange.client.transport.retry import Attempts
-from exchange.client.transport.route import Line
+from exchange.client.transport.retry import RetryState
+from exchange.client.transport.route import NodeConnection
 from exchange.model.store.shards import STALE_DIRECTORY
 from exchange.rpc.catalogue import rpc_of, stub_class
 
@@ -61,7 +61,7 @@ class DirectCalls(AsyncClient):
         self._on_loop, self._run, self._loop = client._command, thread.run, thread.loop
         self._in_use = threading.Lock()  # concurrent calls go through the loop
         self._changing = threading.Lock()
-        self._line: Line | None = None
+        self._line: NodeConnection | None = None
         self._channel: Any = None
         self._stub: Any = None
         self._stream: BlockingChannel | None = None
@@ -82,7 +82,7 @@ class DirectCalls(AsyncClient):
         key: str,
         *,
         attempt_s: float = 0.0,
-        attempts: Attempts | None = None,
+        attempts: RetryState | None = None,
     ) -> tuple[Any, int]:
         rpc, line, began = rpc_of(request), self.line, time.monotonic()
         name = rpc.name if rpc.rules.router in _SINGLE_ORDER_ROUTERS else ""
@@ -102,7 +102,7 @@ class DirectCalls(AsyncClient):
         if fault is None or fault.reason == STALE_DIRECTORY:
             call = self._on_loop(method, request, key, attempt_s=attempt_s, attempts=attempts)
             return self._run(call)
-        tried = Attempts(key, began + self.timeout_s, self._chance)
+        tried = RetryState(key, began + self.timeout_s, self._chance)
         tried.sent = 1
 
         async def reroute() -> None:
@@ -147,7 +147,7 @@ class DirectCalls(AsyncClient):
             finally:
                 self._in_use.release()
 
-    def _is_connected(self, line: Line) -> bool:
+    def _is_connected(self, line: NodeConnection) -> bool:
         """Return whether the channel is ready; sending only then keeps "never sent" provable."""
         with self._changing:
             if not self._is_open:

@@ -12,7 +12,7 @@ from google.protobuf.descriptor import FieldDescriptor
 from exchange.client.decimals import Number, decimal_of, price_units, quantity_units, scaled
 from exchange.model.enums import TrailUnit
 from exchange.model.notation.price_scale import DEFAULT_SCALE, PriceScale
-from exchange.model.orders.term_table import ALL_TERMS, Unit
+from exchange.model.orders.term_table import ALL_TERMS, TermUnit
 from exchange.model.units import NOTIONAL_MAX
 
 QUANTITY, PRICE, STEP, NOTIONAL = "quantity", "price", "step", "notional"
@@ -24,7 +24,12 @@ _INTEGERS = {
 }
 """The unit of an int64 field, by the end of its name."""
 
-_UNITS = {Unit.QUANTITY: QUANTITY, Unit.PRICE: PRICE, Unit.TRAIL: STEP, Unit.OFFSET: STEP}
+_UNITS = {
+    TermUnit.QUANTITY: QUANTITY,
+    TermUnit.PRICE: PRICE,
+    TermUnit.TRAIL: STEP,
+    TermUnit.OFFSET: STEP,
+}
 _TERMS = {term.name: _UNITS.get(term.unit, "") for term in ALL_TERMS}
 
 _WIDE_QUANTITIES = {

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from exchange.codegen import native_codec, order_terms
 from exchange.codegen.client_methods import blocking_calls, plain_calls
-from exchange.codegen.declarations import Declaration, problems, read_declarations
+from exchange.codegen.declarations import RpcDeclaration, problems, read_declarations
 from exchange.codegen.protobuf_version import with_oldest_protobuf
 
 COMMON_PROTO = "proto/exchange/api/v1/common.proto"
@@ -91,7 +91,7 @@ def _protoc(root: Path, *arguments: str) -> None:
         raise ValueError(f"protoc: {done.stderr}")
 
 
-def _index(rpcs: Sequence[Declaration]) -> str:
+def _index(rpcs: Sequence[RpcDeclaration]) -> str:
     """Lets a process find an RPC or service without importing every module."""
     services = {rpc.method.containing_service: rpc.host for rpc in rpcs}
     tables = {

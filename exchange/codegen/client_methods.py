@@ -11,7 +11,7 @@ from typing import Any
 
 from google.protobuf.descriptor import FieldDescriptor
 
-from exchange.codegen.declarations import Declaration, field_at
+from exchange.codegen.declarations import RpcDeclaration, field_at
 from exchange.model import enums
 from exchange.model.money import perpetual
 
@@ -55,10 +55,10 @@ class BlockingCalls(LoopDriven):
 """
 
 
-def plain_calls(rpcs: Sequence[Declaration]) -> str:
+def plain_calls(rpcs: Sequence[RpcDeclaration]) -> str:
     """The source of PlainCalls. Raises ValueError for a signature that does not fit its RPC."""
     imports: set[str] = set()
-    methods = [_Method(rpc, imports).source(*one) for rpc in rpcs for one in rpc.python]
+    methods = [_MethodGenerator(rpc, imports).source(*one) for rpc in rpcs for one in rpc.python]
     return "\n".join([PLAIN.format(imports="\n".join(sorted(imports))), *methods])
 
 
@@ -88,10 +88,10 @@ def _literal(value: str | dict[str, Any]) -> str:
     return "{" + ", ".join(f'"{name}": {_literal(one)}' for name, one in value.items()) + "}"
 
 
-class _Method:
+class _MethodGenerator:
     """Generates the source of one Python client method from an RPC's `python` option."""
 
-    def __init__(self, rpc: Declaration, imports: set[str]) -> None:
+    def __init__(self, rpc: RpcDeclaration, imports: set[str]) -> None:
         self._method, self._imports = rpc.method, imports
         self._fields = rpc.method.input_type.fields_by_name
         self._is_paged = "page_token" in self._fields

@@ -18,7 +18,7 @@ SERVICE_PATH, METHOD_PATH, OPTIONS_PATH = 6, 2, 4
 """Field numbers of descriptor.proto, by which comments are located."""
 
 
-class Declaration(NamedTuple):
+class RpcDeclaration(NamedTuple):
     """An RPC with its options, as the code generator reads it from the proto files.
 
     `python` holds a signature and a docstring for each method.
@@ -31,7 +31,7 @@ class Declaration(NamedTuple):
     python: list[tuple[str, str]]
 
 
-def read_declarations(descriptor_set: bytes) -> list[Declaration]:
+def read_declarations(descriptor_set: bytes) -> list[RpcDeclaration]:
     """Every RPC. The options are read with the set's own definition, not with generated code."""
     files = descriptor_pb2.FileDescriptorSet.FromString(descriptor_set).file
     pool: Any = descriptor_pool.DescriptorPool()
@@ -57,11 +57,11 @@ def read_declarations(descriptor_set: bytes) -> list[Declaration]:
                     for index, text in enumerate(option(method, "python"))
                 ]
                 rules, host = option(method, "rules"), option(service, "host")
-                found.append(Declaration(method, rules, shards[rules.shard].name, host, methods))
+                found.append(RpcDeclaration(method, rules, shards[rules.shard].name, host, methods))
     return found
 
 
-def problems(rpc: Declaration) -> Iterator[str]:
+def problems(rpc: RpcDeclaration) -> Iterator[str]:
     """What is missing or contradictory in the options of an RPC."""
     method, rules = rpc.method, rpc.rules
     fields = method.input_type.fields_by_name

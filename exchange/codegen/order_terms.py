@@ -16,9 +16,9 @@ from exchange.model.orders.term_table import (
     NAMED_TERMS,
     REPLACE_TERMS,
     TERMS,
-    Flag,
+    FlagDeclaration,
     Term,
-    Unit,
+    TermUnit,
 )
 from exchange.model.versions.rules_version import RULES_8, RULES_11
 from exchange.protocols.fix.tags import Tag
@@ -41,7 +41,7 @@ _FIXED = [term for term in NAMED_TERMS if not term.replace]
 
 def problems() -> Iterator[str]:
     """What is wrong in the table."""
-    rows: list[Term | Flag] = [*NAMED_TERMS, *FLAGS]
+    rows: list[Term | FlagDeclaration] = [*NAMED_TERMS, *FLAGS]
     columns: dict[str, list[str | int]] = {
         "name": [term.name for term in ALL_TERMS],
         "proto": [term.proto for term in ALL_TERMS],
@@ -75,7 +75,7 @@ def _class(head: str, doc: str, fields: Iterable[str]) -> str:
 def _record(name: str, table: str, doc: str, terms: Iterable[Term], *, is_change: bool) -> str:
     rows = []
     for term in terms:
-        if is_change and term.unit is Unit.OFFSET:
+        if is_change and term.unit is TermUnit.OFFSET:
             rows.append((term.since, f"{term.name}_given", "u8"))
         rows.append((term.since, term.name, term.unit.layout))
     fields = (f'{n}: str = ""' if kind == "id" else f"{n}: int = 0" for _, n, kind in rows)
@@ -104,14 +104,14 @@ def model() -> str:
 
 def client() -> str:
     """The fields of the client's `Terms`."""
-    plain = {Unit.COUNT: "int = 0", Unit.ID: 'str = ""'}
+    plain = {TermUnit.COUNT: "int = 0", TermUnit.ID: 'str = ""'}
     fields = []
     doc = (
         "Optional order terms beyond price and quantity (RULEBOOK R3.1, R3.3); None = not set.\n\n"
         '    A trail is a price, or basis points such as "50bp".\n\n    Attributes:\n'
     )
     for term in NAMED_TERMS:
-        is_choice = term.unit is Unit.CHOICE
+        is_choice = term.unit is TermUnit.CHOICE
         kind = f"enums.{term.choices.__name__} | str | int" if is_choice else "Number"
         fields.append(f"{term.option}: {plain.get(term.unit, f'{kind} | None = None')}")
         doc += f"        {term.option}: {term.summary}\n"
@@ -125,7 +125,7 @@ def sim() -> str:
     """The keyword arguments of `Market.submit` and `Market.replace`."""
 
     def fields(terms: Iterable[Term]) -> Iterator[str]:
-        kinds = {Unit.CHOICE: "str | int", Unit.ID: "str"}
+        kinds = {TermUnit.CHOICE: "str | int", TermUnit.ID: "str"}
         for term in terms:
             yield f'{term.sim}: {kinds.get(term.unit, "Number")} | None\n    """{term.summary}"""'
 
@@ -147,13 +147,13 @@ def rest() -> str:
         for term in terms:
             choice = f"Annotated[str, one_of(enums.{term.choices.__name__})] | None = None"
             given, shown = {
-                Unit.CASH: ("Amount | None = None", 'str = ""'),
-                Unit.COUNT: ("Count = 0", "int = 0"),
-                Unit.CHOICE: (choice, "str | None = None"),
-                Unit.ID: ('ClientId = ""', 'str = ""'),
+                TermUnit.CASH: ("Amount | None = None", 'str = ""'),
+                TermUnit.COUNT: ("Count = 0", "int = 0"),
+                TermUnit.CHOICE: (choice, "str | None = None"),
+                TermUnit.ID: ('ClientId = ""', 'str = ""'),
             }.get(term.unit, ("Amount | None = None", "str | None = None"))
             yield f"{term.rest}: {shown if is_view else given}"
-            if term.unit is Unit.TRAIL:
+            if term.unit is TermUnit.TRAIL:
                 yield f"trail_basis_points: {'int' if is_view else 'Count'} | None = None"
 
     flags = [f"{flag.rest}: bool = False" for flag in FLAGS if flag.rest]
@@ -184,8 +184,8 @@ def proto(source: str) -> str:
             most = f"At most {term.maximum}." if term.maximum else ""
             words = filter(None, (term.summary, term.details, term.unit.description, most, needs))
             yield from (f"  // {line}" for line in textwrap.wrap(" ".join(words), 95))
-            kind = term.choices.__name__ if term.unit is Unit.CHOICE else term.unit.proto
-            optional = "optional " if is_change and term.unit is Unit.OFFSET else ""
+            kind = term.choices.__name__ if term.unit is TermUnit.CHOICE else term.unit.proto
+            optional = "optional " if is_change and term.unit is TermUnit.OFFSET else ""
             yield f"  {optional}{kind} {term.name} = {term.replace if is_change else term.proto};"
         yield "}\n"
 

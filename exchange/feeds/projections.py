@@ -11,17 +11,17 @@ from typing import Any
 
 from exchange.engine.port import Engine
 from exchange.feeds.index.account_history import AccountHistory
-from exchange.feeds.index.history import History
-from exchange.feeds.index.retired import RetiredWork
+from exchange.feeds.index.event_index import EventIndex
+from exchange.feeds.index.retired import RetiredLookup
 from exchange.feeds.market.indications import IndicationFeed
 from exchange.feeds.market.order_books import OrderBooks
 from exchange.feeds.market.status_feed import StatusFeed
 from exchange.feeds.market.trades import TradeFeed
 from exchange.feeds.members.executions import ExecutionFeed
 from exchange.feeds.members.risk_notices import RiskNotices
-from exchange.feeds.readers.cadence import Cadence
+from exchange.feeds.readers.cadence import PublishThrottle
 from exchange.feeds.readers.event_feed import EventFeed
-from exchange.feeds.readers.read_scheduler import Turns
+from exchange.feeds.readers.read_scheduler import ReadScheduler
 from exchange.feeds.refdata.directory import Directory
 from exchange.feeds.refdata.records import forks, unreadable_forks
 from exchange.model.batches.batch import EventBatch
@@ -33,20 +33,20 @@ class Projections:
     The engine that they are loaded from must stand at the end of the event index.
     """
 
-    def __init__(self, engine: Engine, history: History[Any]) -> None:
+    def __init__(self, engine: Engine, history: EventIndex[Any]) -> None:
         self.directory = Directory()
-        self.books = OrderBooks(Cadence())
-        self.cadence = Cadence()  # of the trade and status streams
+        self.books = OrderBooks(PublishThrottle())
+        self.cadence = PublishThrottle()  # of the trade and status streams
         self.trading_status = StatusFeed()
         self.risk_notices = RiskNotices(self.directory)
         self.history = history
-        self.turns = Turns()
-        self.executions = ExecutionFeed(history, self.turns)
-        self.trades = TradeFeed(history, self.turns)
+        self.read_scheduler = ReadScheduler()
+        self.executions = ExecutionFeed(history, self.read_scheduler)
+        self.trades = TradeFeed(history, self.read_scheduler)
         self.indications = IndicationFeed()
-        self.account_history = AccountHistory(history, self.turns)
+        self.account_history = AccountHistory(history, self.read_scheduler)
         self.events = EventFeed()
-        self.retired = RetiredWork(history, self.turns)
+        self.retired = RetiredLookup(history, self.read_scheduler)
         self._live = (
             self.events,
             self.books,
@@ -63,7 +63,7 @@ class Projections:
 
     def on_batch(self, batch: EventBatch) -> None:
         """Apply a batch to every projection but the directory, which the caller updates first."""
-        self.turns.give_way()
+        self.read_scheduler.give_way()
         self.books.on_batch(batch)
         self.trading_status.on_batch(batch)
         self.history.on_batch(batch)
@@ -77,7 +77,7 @@ class Projections:
 
     def on_order_flow(self, batches: Sequence[EventBatch]) -> None:
         """Apply batches that hold only ORDER_FLOW events, which most projections ignore."""
-        self.turns.give_way()
+        self.read_scheduler.give_way()
         self.books.on_batches(batches)
         for batch in batches:
             self.history.on_batch(batch)

@@ -29,7 +29,7 @@ _UN_NAME = ("FIRST_NAME", "SECOND_NAME", "THIRD_NAME", "FOURTH_NAME")
 
 
 @dataclass(slots=True)
-class Entry:
+class SanctionsEntry:
     """A party on a sanctions list, or the part of one that a row holds.
 
     `births` are dates in any notation.
@@ -55,7 +55,7 @@ class Entry:
 Row = Mapping[str, str]
 
 
-def published(raw: bytes) -> tuple[str, Iterator[Entry]] | None:
+def published(raw: bytes) -> tuple[str, Iterator[SanctionsEntry]] | None:
     """The usual name and the rows of a published list; None for any other table.
 
     Raises ValueError, also while iterating, if the file is damaged or cut short.
@@ -76,12 +76,12 @@ def published(raw: bytes) -> tuple[str, Iterator[Entry]] | None:
     return None
 
 
-def merged(rows: Iterable[Entry]) -> list[Entry]:
+def merged(rows: Iterable[SanctionsEntry]) -> list[SanctionsEntry]:
     """One entry per reference, with distinct names. Raises ValueError beyond NAMES_MAX."""
-    entries: dict[str | int, Entry] = {}
+    entries: dict[str | int, SanctionsEntry] = {}
     count = 0
     for number, row in enumerate(rows):
-        entry = entries.setdefault(row.reference or number, Entry(row.reference, []))
+        entry = entries.setdefault(row.reference or number, SanctionsEntry(row.reference, []))
         names = dict.fromkeys(" ".join(name.replace("\0", "").split()) for name in row.names)
         new = [name for name in names if name and name not in entry.names]
         entry.names += new
@@ -104,7 +104,7 @@ def _cells(text: str, separator: str) -> Iterator[tuple[int, list[str]]]:
         raise ValueError(f"line {reader.line_num}: {error}; download it again") from error
 
 
-def _table(text: str, separator: str) -> tuple[str, Iterator[Entry]] | None:
+def _table(text: str, separator: str) -> tuple[str, Iterator[SanctionsEntry]] | None:
     rows = _cells(text, separator)
     with suppress(ValueError):  # another separator may fit
         for line, cells in islice(rows, 3):  # the UK's header follows a line with the date
@@ -134,21 +134,23 @@ def _is_ofac(cells: list[str]) -> bool:
     return cells[0].isdigit() and cells[2] in kinds
 
 
-def _ofac_row(row: list[str]) -> Entry:
+def _ofac_row(row: list[str]) -> SanctionsEntry:
     cells = ["" if cell.strip() == "-0-" else cell.strip() for cell in row]
     if len(cells) < _OFAC_PRIMARY:
-        return Entry(cells[0], [cells[3]])
+        return SanctionsEntry(cells[0], [cells[3]])
     remarks = cells[11]
     weak_aliases = re.findall(r"\b[afn]\.k\.a\. '([^;]+)'", remarks)
     kind = _kind(cells[2] or "entity")
-    return Entry(cells[0], [cells[1], *weak_aliases], kind, re.findall(r"DOB [^;]+", remarks))
+    return SanctionsEntry(
+        cells[0], [cells[1], *weak_aliases], kind, re.findall(r"DOB [^;]+", remarks)
+    )
 
 
-def _eu_row(row: Row) -> Entry:
+def _eu_row(row: Row) -> SanctionsEntry:
     parts = (row.get(f"namealias{part}name", "") for part in ("first", "middle", "last"))
     dates = ("birthdate", "year", "yearrangefrom", "yearrangeto")
     circa = "circa " * (folded(row.get("birthdatecirca", "")) in {"true", "yes"})
-    return Entry(
+    return SanctionsEntry(
         row.get("entityeureferencenumber") or row["entitylogicalid"],
         [row["namealiaswholename"] or " ".join(parts)],
         _kind(row.get("entitysubjecttype", "")),
@@ -156,8 +158,8 @@ def _eu_row(row: Row) -> Entry:
     )
 
 
-def _uk_row(row: Row) -> Entry:
-    return Entry(
+def _uk_row(row: Row) -> SanctionsEntry:
+    return SanctionsEntry(
         row.get("uniqueid") or row.get("groupid", ""),
         [" ".join(row.get(part, "") for part in _UK_NAME), row.get("namenonlatinscript", "")],
         _kind(row.get("designationtype") or row.get("grouptype", "")),
@@ -165,17 +167,19 @@ def _uk_row(row: Row) -> Entry:
     )
 
 
-def _opensanctions_row(row: Row) -> Entry:
+def _opensanctions_row(row: Row) -> SanctionsEntry:
     names = [row["name"], *row["aliases"].split(";")]
-    return Entry(row["id"], names, _kind(row["schema"]), row.get("birthdate", "").split(";"))
+    return SanctionsEntry(
+        row["id"], names, _kind(row["schema"]), row.get("birthdate", "").split(";")
+    )
 
 
-def _screening_list_row(row: Row) -> Entry:
+def _screening_list_row(row: Row) -> SanctionsEntry:
     names, births = [row["name"], *row["altnames"].split(";")], row.get("datesofbirth", "")
-    return Entry(row["entitynumber"], names, _kind(row.get("type", "")), births.split(";"))
+    return SanctionsEntry(row["entitynumber"], names, _kind(row.get("type", "")), births.split(";"))
 
 
-_TABLES: tuple[tuple[str, set[str], Callable[[Row], Entry]], ...] = (
+_TABLES: tuple[tuple[str, set[str], Callable[[Row], SanctionsEntry]], ...] = (
     ("eu", {"entitylogicalid", "namealiaswholename"}, _eu_row),
     ("uk", {"name1", "name6"}, _uk_row),
     ("opensanctions", {"id", "schema", "name", "aliases"}, _opensanctions_row),
@@ -183,7 +187,7 @@ _TABLES: tuple[tuple[str, set[str], Callable[[Row], Entry]], ...] = (
 )
 
 
-def _json_lines(text: str) -> Iterator[Entry]:
+def _json_lines(text: str) -> Iterator[SanctionsEntry]:
     for number, line in enumerate(io.StringIO(text), 1):
         try:
             entity: Any = json.loads(line) if line.strip() else {"target": False}
@@ -192,7 +196,7 @@ def _json_lines(text: str) -> Iterator[Entry]:
                 keys = ("name", "alias", "previousName")
                 names = [str(name) for key in keys for name in values.get(key, ())]
                 births = [str(date) for date in values.get("birthDate", ())]
-                yield Entry(str(entity["id"]), names, _kind(entity["schema"]), births)
+                yield SanctionsEntry(str(entity["id"]), names, _kind(entity["schema"]), births)
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
             expected = "an entity of OpenSanctions' entities.ftm.json"
             raise ValueError(f"line {number} is not {expected}: {error}") from error
@@ -208,9 +212,9 @@ def _joined(element: ET.Element, tags: Iterable[str]) -> str:
     return " ".join(element.findtext(f"{{*}}{tag}", "") for tag in tags).strip()
 
 
-def _ofac_entry(element: ET.Element) -> Entry:
+def _ofac_entry(element: ET.Element) -> SanctionsEntry:
     named = (element, *element.iterfind(".//{*}aka"))
-    return Entry(
+    return SanctionsEntry(
         _joined(element, ["uid"]),
         [_joined(one, ("firstName", "lastName")) for one in named],
         _kind(_joined(element, ["sdnType"])),
@@ -218,10 +222,10 @@ def _ofac_entry(element: ET.Element) -> Entry:
     )
 
 
-def _un_entry(element: ET.Element) -> Entry:
+def _un_entry(element: ET.Element) -> SanctionsEntry:
     aliases = ";".join(_texts(element, "NAME_ORIGINAL_SCRIPT", "ALIAS_NAME")).split(";")
     births = [" ".join(one.itertext()) for one in element.iterfind("{*}INDIVIDUAL_DATE_OF_BIRTH")]
-    return Entry(
+    return SanctionsEntry(
         _joined(element, ["REFERENCE_NUMBER"]) or _joined(element, ["DATAID"]),
         [_joined(element, _UN_NAME), *aliases],
         _kind(_tag(element)),
@@ -229,9 +233,9 @@ def _un_entry(element: ET.Element) -> Entry:
     )
 
 
-def _eu_entry(element: ET.Element) -> Entry:
+def _eu_entry(element: ET.Element) -> SanctionsEntry:
     dates = ("birthdate", "year", "yearRangeFrom", "yearRangeTo")
-    return Entry(
+    return SanctionsEntry(
         element.get("euReferenceNumber") or element.get("logicalId") or "",
         [alias.get("wholeName", "") for alias in element.iterfind("{*}nameAlias")],
         _kind("".join(one.get("code", "") for one in element.iterfind("{*}subjectType"))),
@@ -243,10 +247,10 @@ def _eu_entry(element: ET.Element) -> Entry:
     )
 
 
-def _uk_entry(element: ET.Element) -> Entry:
+def _uk_entry(element: ET.Element) -> SanctionsEntry:
     parts = [part.capitalize() for part in _UK_NAME]
     names = [_joined(name, parts) for name in element.iterfind("{*}Names/{*}Name")]
-    return Entry(
+    return SanctionsEntry(
         _joined(element, ["UniqueID"]),
         names + _texts(element, "NameNonLatinScript"),
         _kind(_joined(element, ["IndividualEntityShip"])),
@@ -254,7 +258,7 @@ def _uk_entry(element: ET.Element) -> Entry:
     )
 
 
-_DOCUMENTS: dict[str, tuple[str, set[str], Callable[[ET.Element], Entry]]] = {
+_DOCUMENTS: dict[str, tuple[str, set[str], Callable[[ET.Element], SanctionsEntry]]] = {
     "sdnList": ("ofac", {"sdnEntry"}, _ofac_entry),
     "CONSOLIDATED_LIST": ("un", {"INDIVIDUAL", "ENTITY"}, _un_entry),
     "export": ("eu", {"sanctionEntity"}, _eu_entry),
@@ -266,7 +270,7 @@ def _tag(element: ET.Element) -> str:
     return element.tag.rpartition("}")[2]
 
 
-def _xml(text: str) -> tuple[str, Iterator[Entry]]:
+def _xml(text: str) -> tuple[str, Iterator[SanctionsEntry]]:
     if re.search(r"<!DOCTYPE|<html", text[:4096], re.IGNORECASE) or "<!ENTITY" in text:
         raise ValueError(
             "is a web page or has a DTD, so it is no sanctions list; download it again"

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from exchange.errors import OperatorFault
-from exchange.files.sanctions import NAMES_MAX, Entry, merged, published
+from exchange.files.sanctions import NAMES_MAX, SanctionsEntry, merged, published
 from exchange.files.tables import TITLE_ROWS_MAX, read_table, refuse
 
 NAMES_PER_CALL = 500
@@ -26,9 +26,9 @@ HEADERS = {
 
 def read_list(
     files: Iterable[tuple[Path, bytes]], ignored: Sequence[str], sheet: str | None
-) -> tuple[str, list[Entry]]:
+) -> tuple[str, list[SanctionsEntry]]:
     """The default name of the list in these files, and its entries. Raises OperatorFault."""
-    names, entries = set(), list[Entry]()
+    names, entries = set(), list[SanctionsEntry]()
     for file, raw in files:
         try:
             found = None if ignored else published(raw)
@@ -48,7 +48,7 @@ def read_list(
 
 def _own_table(
     file: Path, raw: bytes, ignored: Sequence[str], sheet: str | None
-) -> Iterable[Entry]:
+) -> Iterable[SanctionsEntry]:
     table = read_table(
         file,
         COLUMNS,
@@ -61,7 +61,7 @@ def _own_table(
     )
     refuse(file, table.errors)
     return (
-        Entry(
+        SanctionsEntry(
             row.cells.get("id", ""),
             [row.cells["name"], *row.cells.get("aliases", "").split(";")],
             births=row.cells.get("birth date", "").split(";"),
@@ -70,7 +70,9 @@ def _own_table(
     )
 
 
-def import_parts(name: str, entries: Sequence[Entry], import_id: str) -> list[dict[str, Any]]:
+def import_parts(
+    name: str, entries: Sequence[SanctionsEntry], import_id: str
+) -> list[dict[str, Any]]:
     """The fields of each ImportSanctions request. The last one replaces the list."""
     names = [
         {"name": one, "reference": entry.reference, "kind": entry.kind} | born

@@ -10,7 +10,7 @@ from enum import IntEnum
 from typing import NamedTuple
 
 
-class Kind(IntEnum):
+class LedgerAccountKind(IntEnum):
     """The type of a ledger account: a member's, or one of the house's, such as fees."""
 
     MEMBER = 1
@@ -36,7 +36,7 @@ class Unit(NamedTuple):
 class LedgerAccount(NamedTuple):
     """An account of the double-entry ledger, in one asset. The house has `account_id` 0."""
 
-    kind: Kind
+    kind: LedgerAccountKind
     account_id: int
     unit: Unit
 
@@ -55,11 +55,11 @@ class Posting(NamedTuple):
     amount: int
 
 
-def money(kind: Kind, currency: str, amount: int, account_id: int = 0) -> Posting:
+def money(kind: LedgerAccountKind, currency: str, amount: int, account_id: int = 0) -> Posting:
     """A posting of money."""
     return Posting(LedgerAccount(kind, account_id, Unit(0, currency)), amount)
 
 
-def security(kind: Kind, instrument_id: int, qty: int, account_id: int = 0) -> Posting:
+def security(kind: LedgerAccountKind, instrument_id: int, qty: int, account_id: int = 0) -> Posting:
     """A posting of securities."""
     return Posting(LedgerAccount(kind, account_id, Unit(instrument_id, "")), qty)

@@ -10,7 +10,7 @@ from exchange.engine.port import Engine
 from exchange.model.money.perpetual import MarginMode
 
 
-class Pool(NamedTuple):
+class PerpetualPoolClaim(NamedTuple):
     """A margin pool of perpetuals: its money, and its P&L at the mark with the funding due."""
 
     account_id: int
@@ -24,7 +24,7 @@ class Pool(NamedTuple):
         return max(self.gain, -self.money)
 
 
-def margin_pools(engine: Engine) -> Iterator[Pool]:
+def margin_pools(engine: Engine) -> Iterator[PerpetualPoolClaim]:
     """The pools of all accounts."""
     currencies = {one.instrument_id: one.currency for one, *_ in engine.instruments()}
     for account in engine.accounts():
@@ -34,11 +34,11 @@ def margin_pools(engine: Engine) -> Iterator[Pool]:
             currency = currencies[position.instrument_id]
             gain = position.unrealised + position.funding_due
             if position.mode == MarginMode.ISOLATED:
-                yield Pool(key, currency, position.isolated_margin, gain)
+                yield PerpetualPoolClaim(key, currency, position.isolated_margin, gain)
             else:
                 cross[currency] += gain
         for currency in {*cross, *wallets}:
-            yield Pool(key, currency, wallets[currency], cross[currency])
+            yield PerpetualPoolClaim(key, currency, wallets[currency], cross[currency])
 
 
 def insurance_accounts(engine: Engine) -> dict[int, int]:

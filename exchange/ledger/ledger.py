@@ -17,9 +17,9 @@ from sortedcontainers import SortedDict
 
 from exchange.engine.port import Engine
 from exchange.errors import InvariantViolation
-from exchange.ledger.accounts import FIRST, Kind, LedgerAccount, Place, Posting, Unit
-from exchange.ledger.postings import Terms, terms_of, transaction_of
-from exchange.ledger.reported_trades import ToldTrades
+from exchange.ledger.accounts import FIRST, LedgerAccount, LedgerAccountKind, Place, Posting, Unit
+from exchange.ledger.postings import BookingTerms, terms_of, transaction_of
+from exchange.ledger.reported_trades import TradeFingerprints
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of, trade_fingerprint
 from exchange.model.event import Event, InstrumentChanged, Trade
@@ -67,8 +67,8 @@ class Ledger:
 
     def __init__(self) -> None:
         self._books: SortedDict[tuple[int, int], dict[Unit, int]] = SortedDict()
-        self._terms: dict[int, Terms] = {}
-        self._told = ToldTrades()
+        self._terms: dict[int, BookingTerms] = {}
+        self._told = TradeFingerprints()
         self._fresh: dict[int, FreshTrade] = {}
         self._from_genesis = True
         self.seq = 0
@@ -82,25 +82,29 @@ class Ledger:
         booked without being held against them.
         """
         self._books.clear()
-        self._told = ToldTrades()
+        self._told = TradeFingerprints()
         self._from_genesis = engine.next_event_seq == 1
         self.seq = engine.next_event_seq - 1
         self._terms = {
             row.instrument.instrument_id: terms_of(row.instrument) for row in engine.instruments()
         }
         for currency, amount in engine.venue_cash():
-            self._add(LedgerAccount(Kind.FEES, 0, Unit(0, currency)), amount)
+            self._add(LedgerAccount(LedgerAccountKind.FEES, 0, Unit(0, currency)), amount)
         if any(terms.is_future for terms in self._terms.values()):
             for account in engine.accounts():
                 self._open_futures(engine, account.account_id)
         books: defaultdict[tuple[int, int], dict[Unit, int]] = defaultdict(dict)
         for account_id, currency, cash in engine.cash():
-            books[Kind.MEMBER, account_id][_unit(0, currency)] = cash
+            books[LedgerAccountKind.MEMBER, account_id][_unit(0, currency)] = cash
         for held in engine.positions(0):
-            books[Kind.MEMBER, held.account_id][_security(held.instrument_id)] = held.qty
+            books[LedgerAccountKind.MEMBER, held.account_id][_security(held.instrument_id)] = (
+                held.qty
+            )
         self._books.update(books)
         for unit, amount in self.sums().items():
-            given_by = Kind.DEPOSITORY if unit.instrument_id else Kind.BANK
+            given_by = (
+                LedgerAccountKind.DEPOSITORY if unit.instrument_id else LedgerAccountKind.BANK
+            )
             self._add(LedgerAccount(given_by, 0, unit), -amount)
 
     def _open_futures(self, engine: Engine, account_id: int) -> None:
@@ -109,12 +113,12 @@ class Ledger:
         positions = engine.perpetual_account(account_id).positions
         for instrument_id, amount in owed + [(x.instrument_id, x.funding_due) for x in positions]:
             if (terms := self._terms[instrument_id]).is_future:
-                self._add((Kind.CLEARING, 0, _unit(0, terms.currency)), amount)
+                self._add((LedgerAccountKind.CLEARING, 0, _unit(0, terms.currency)), amount)
 
     def on_batch(self, batch: EventBatch) -> None:
         """Fold one batch. Raises InvariantViolation if it does not add up (I9)."""
         if fork := batch.fork:
-            self._told = ToldTrades(fork.first_id)
+            self._told = TradeFingerprints(fork.first_id)
         if batch.kinds & _OTHERS.mask or not self._book_together(batch):
             self._book_each(batch)
         if batch.head.event_count:
@@ -142,11 +146,14 @@ class Ledger:
         if found.fingerprints:
             self._told.add(found.first_trade_id, found.fingerprints)
         self.transaction_count += found.transactions
-        member = Kind.MEMBER
-        money: defaultdict[tuple[Kind, int, str], int] = defaultdict(int)
+        member = LedgerAccountKind.MEMBER
+        money: defaultdict[tuple[LedgerAccountKind, int, str], int] = defaultdict(int)
         for account_id, moved in groupby(found.moved, _FIRST_ITEM):
             self._book_moved(account_id, moved, money)
-        for house, rows in ((Kind.FEES, found.paid), (Kind.CLEARING, found.varied)):
+        for house, rows in (
+            (LedgerAccountKind.FEES, found.paid),
+            (LedgerAccountKind.CLEARING, found.varied),
+        ):
             for account_id, currency, amount in rows:
                 money[member, account_id, currency] += amount
                 money[house, 0, currency] -= amount
@@ -159,9 +166,9 @@ class Ledger:
         self,
         account_id: int,
         moved: Iterable[tuple[int, int, int, int]],
-        money: defaultdict[tuple[Kind, int, str], int],
+        money: defaultdict[tuple[LedgerAccountKind, int, str], int],
     ) -> None:
-        owner, terms = (Kind.MEMBER, account_id), self._terms
+        owner, terms = (LedgerAccountKind.MEMBER, account_id), self._terms
         book = self._books.get(owner) or self._books.setdefault(owner, {})
         cash: defaultdict[str, int] = defaultdict(int)
         for _, instrument_id, qty, notional in moved:
@@ -177,7 +184,7 @@ class Ledger:
         if not book:
             del self._books[owner]
         for currency, amount in cash.items():
-            money[Kind.MEMBER, account_id, currency] += amount
+            money[LedgerAccountKind.MEMBER, account_id, currency] += amount
 
     # Later events may be about the trades of this batch too.
     def _tell_fresh(self) -> None:
@@ -207,12 +214,14 @@ class Ledger:
         owners = (
             self._books.irange((kind, account_id))
             if account_ids is None
-            else ((Kind.MEMBER, number) for number in account_ids if number >= account_id)
+            else (
+                (LedgerAccountKind.MEMBER, number) for number in account_ids if number >= account_id
+            )
         )
         for owner in owners:
             book = self._books.get(owner, {})
             for unit in sorted(book):
-                account = LedgerAccount(Kind(owner[0]), owner[1], unit)
+                account = LedgerAccount(LedgerAccountKind(owner[0]), owner[1], unit)
                 if account > after:
                     yield Posting(account, book[unit])
 
@@ -224,7 +233,7 @@ class Ledger:
                 sums[unit] += amount
         return {unit: amount for unit, amount in sums.items() if amount}
 
-    def terms(self, instrument_id: int) -> Terms:
+    def terms(self, instrument_id: int) -> BookingTerms:
         """The terms of an instrument; InvariantViolation for one that nobody told of."""
         found = self._terms.get(instrument_id)
         if found is None:
@@ -299,13 +308,13 @@ class Ledger:
                 unit = Unit(number, "")
             case _:
                 return
-        kept = self.balance(LedgerAccount(Kind.MEMBER, account_id, unit))
+        kept = self.balance(LedgerAccount(LedgerAccountKind.MEMBER, account_id, unit))
         if kept != stated:
             raise InvariantViolation(
                 "ledger_balance_as_stated", account_id=account_id, kept=kept, stated=stated
             )
 
-    def _add(self, account: tuple[Kind, int, Unit], amount: int) -> None:
+    def _add(self, account: tuple[LedgerAccountKind, int, Unit], amount: int) -> None:
         owner, unit = account[:2], account[2]
         book = self._books.get(owner)
         if book is None:

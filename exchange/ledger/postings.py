@@ -20,7 +20,7 @@ from collections.abc import Callable
 from enum import IntEnum
 from typing import NamedTuple
 
-from exchange.ledger.accounts import Kind, Posting, Unit, money, security
+from exchange.ledger.accounts import LedgerAccountKind, Posting, Unit, money, security
 from exchange.model.enums import AssetClass
 from exchange.model.event import Event, OrderState, Trade
 from exchange.model.market.instrument import Instrument
@@ -48,7 +48,7 @@ class EntryKind(IntEnum):
     DELIVERY = 7
 
 
-class Terms(NamedTuple):
+class BookingTerms(NamedTuple):
     """An instrument's terms that turn a price and a quantity into money in the ledger.
 
     `scale` is cash units per price unit and base unit.
@@ -62,7 +62,7 @@ class Terms(NamedTuple):
     converted_at_trade_id: int = 0
 
 
-TermsOf = Callable[[int], Terms]
+TermsOf = Callable[[int], BookingTerms]
 """The terms of an instrument by its id."""
 
 
@@ -88,9 +88,9 @@ class Transaction(NamedTuple):
         return {unit: amount for unit, amount in sums.items() if amount}
 
 
-def terms_of(instrument: Instrument) -> Terms:
+def terms_of(instrument: Instrument) -> BookingTerms:
     """The terms that the ledger needs of an instrument."""
-    return Terms(
+    return BookingTerms(
         instrument.currency,
         instrument.cash_scale,
         instrument.asset_class == AssetClass.FUTURE,
@@ -116,22 +116,24 @@ def transaction_of(event: Event, terms: TermsOf) -> Transaction | None:
             return _correction(event, terms)
         case VariationSettled(account_id=account_id, amount=amount, currency=currency):
             paid = (
-                money(Kind.MEMBER, currency, amount, account_id),
-                money(Kind.CLEARING, currency, -amount),
+                money(LedgerAccountKind.MEMBER, currency, amount, account_id),
+                money(LedgerAccountKind.CLEARING, currency, -amount),
             )
             cause = PaymentCause(event.cause).name.lower().replace("_", " ") if event.cause else ""
             return Transaction(EntryKind.VARIATION, 0, cause, paid)
         case CashAdjusted(account_id=account_id, amount=amount, currency=currency):
-            source = Kind.FEES if event.operator == FEE_OPERATOR else Kind.BANK
+            source = (
+                LedgerAccountKind.FEES if event.operator == FEE_OPERATOR else LedgerAccountKind.BANK
+            )
             moved = (
-                money(Kind.MEMBER, currency, amount, account_id),
+                money(LedgerAccountKind.MEMBER, currency, amount, account_id),
                 money(source, currency, -amount),
             )
             return Transaction(EntryKind.CASH, 0, event.reason, moved)
         case PositionAdjusted(account_id=account_id, instrument_id=number, qty=qty):
             moved = (
-                security(Kind.MEMBER, number, qty, account_id),
-                security(Kind.DEPOSITORY, number, -qty),
+                security(LedgerAccountKind.MEMBER, number, qty, account_id),
+                security(LedgerAccountKind.DEPOSITORY, number, -qty),
             )
             return Transaction(EntryKind.DELIVERY, 0, event.reason, moved)
         case _:
@@ -174,19 +176,19 @@ def _side(
     """What one side gets (`qty` > 0) or gives, by its own order."""
     currency, scale, is_future, base_asset, base_scale, converted_at = terms(order.instrument_id)
     if base_asset and trade_id > converted_at:
-        got = money(Kind.MEMBER, base_asset, qty * base_scale, order.account_id)
+        got = money(LedgerAccountKind.MEMBER, base_asset, qty * base_scale, order.account_id)
     else:
-        got = security(Kind.MEMBER, order.instrument_id, qty, order.account_id)
+        got = security(LedgerAccountKind.MEMBER, order.instrument_id, qty, order.account_id)
     if is_future:
         return (got,)
-    return got, money(Kind.MEMBER, currency, -price * qty * scale, order.account_id)
+    return got, money(LedgerAccountKind.MEMBER, currency, -price * qty * scale, order.account_id)
 
 
 def _fees(accounts: tuple[int, int], fees: tuple[int, int], currency: str) -> tuple[Posting, ...]:
     if not any(fees):
         return ()
     return (
-        money(Kind.MEMBER, currency, -fees[0], accounts[0]),
-        money(Kind.MEMBER, currency, -fees[1], accounts[1]),
-        money(Kind.FEES, currency, fees[0] + fees[1]),
+        money(LedgerAccountKind.MEMBER, currency, -fees[0], accounts[0]),
+        money(LedgerAccountKind.MEMBER, currency, -fees[1], accounts[1]),
+        money(LedgerAccountKind.FEES, currency, fees[0] + fees[1]),
     )

@@ -10,7 +10,7 @@ KEPT = 1 << 16
 """Fingerprints of at least this many newest trades are kept; older busts go unchecked."""
 
 
-class ToldTrades:
+class TradeFingerprints:
     """Fingerprints of published trades by trade id, to verify later busts and corrections.
 
     They are those of `trade_fingerprint`. Ids count up by one.

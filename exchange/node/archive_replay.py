@@ -119,7 +119,7 @@ class _Missing(Exception):
     status = 4
 
 
-class _Source(NamedTuple):
+class _SegmentSource(NamedTuple):
     """One segment of the archived log: its range of entries, and how to read it."""
 
     first: int
@@ -127,12 +127,12 @@ class _Source(NamedTuple):
     read: Callable[[], Segment]
 
 
-def _local_sources(directory: Path, cipher: Cipher | None) -> Iterator[_Source]:
+def _local_sources(directory: Path, cipher: Cipher | None) -> Iterator[_SegmentSource]:
     for first, last, path in archived(directory):
-        yield _Source(first, last, partial(read_segment, path, cipher))
+        yield _SegmentSource(first, last, partial(read_segment, path, cipher))
 
 
-def _remote_sources(location: Sequence[str], cipher: Cipher | None) -> Iterator[_Source]:
+def _remote_sources(location: Sequence[str], cipher: Cipher | None) -> Iterator[_SegmentSource]:
     remote = RemoteArchive(*location)
 
     def read(one: RemoteSegment) -> Segment:
@@ -140,7 +140,7 @@ def _remote_sources(location: Sequence[str], cipher: Cipher | None) -> Iterator[
             return read_segment(remote.fetch(one, Path(folder)), cipher)
 
     for one in remote.segments():
-        yield _Source(one.first_index, one.last_index, partial(read, one))
+        yield _SegmentSource(one.first_index, one.last_index, partial(read, one))
 
 
 def _digest_after(segment: Segment, index: int) -> bytes:
@@ -158,11 +158,11 @@ class _Archive:
 
     def __init__(
         self,
-        places: Sequence[Callable[[], Iterable[_Source]]],
+        places: Sequence[Callable[[], Iterable[_SegmentSource]]],
         set_aside: Sequence[tuple[int, int, Path]] = (),
     ) -> None:
         self._places, self._set_aside = places, set_aside
-        self._listings: dict[int, list[_Source]] = {}
+        self._listings: dict[int, list[_SegmentSource]] = {}
 
     def entries(self, first: int, last: int, digest: bytes) -> Iterator[tuple[int, bytes]]:
         """The entries from `first` to `last`, of the chain that ends in `digest`."""
@@ -177,7 +177,9 @@ class _Archive:
             except FileNotFoundError:  # moved since; another node's copy may have other bounds
                 yield from self.entries(low, high, ending)
 
-    def _find(self, last: int, digest: bytes, *, may_relist: bool = True) -> tuple[_Source, bytes]:
+    def _find(
+        self, last: int, digest: bytes, *, may_relist: bool = True
+    ) -> tuple[_SegmentSource, bytes]:
         """A segment that has this digest at `last`, and the digest before that segment."""
         problem: Exception = _Missing(f"entries up to {last} are missing; put their segments back")
         for low, high, path in self._set_aside:
@@ -202,7 +204,7 @@ class _Archive:
             return self._find(last, digest, may_relist=False)
         raise problem
 
-    def _holding(self, index: int) -> Iterator[_Source]:
+    def _holding(self, index: int) -> Iterator[_SegmentSource]:
         for number, place in enumerate(self._places):
             if number not in self._listings:
                 self._listings[number] = list(place())

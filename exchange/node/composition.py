@@ -30,13 +30,13 @@ from exchange.cancellation import TaskGroup, cancel_until_done, leaving_no_tasks
 from exchange.config.address import join_address
 from exchange.config.node_config import NodeConfig, check_config
 from exchange.errors import InvariantViolation, OperatorFault
-from exchange.native.loop import give_way
+from exchange.native.loop import lengthen_time_slice
 from exchange.node.cluster.arbiter_node import ArbiterNode
 from exchange.node.cluster.node import ClusterNode
 from exchange.node.data.node_identity import is_of_cluster
 from exchange.node.data.open_data import open_data
 from exchange.node.market.core import MarketCore
-from exchange.node.market.host import MarketHost, Surroundings
+from exchange.node.market.host import MarketHost, NodeEnvironment
 from exchange.node.process.affinity import pin
 from exchange.node.process.allocator import keep_memory
 from exchange.node.process.fail_stop import EXIT_FAULT, fail_stop
@@ -53,7 +53,7 @@ from exchange.node.repair.restart import (
     restart_process,
 )
 from exchange.redaction import redact
-from exchange.rpc.access.open_files import raise_open_files
+from exchange.rpc.access.call_limits.open_files import raise_open_files
 from exchange.sequencer.recovery import RecoveryReport
 from replication.local_log import LocalLog
 from replication.register import RegisterError, RegisterValue, SingleRegister
@@ -131,7 +131,7 @@ class Node:
                 self.config,
                 data,
                 LocalLog(data.journal, epoch=epoch, node_name=name),
-                Surroundings(
+                NodeEnvironment(
                     cluster=None,
                     endpoint_of=lambda _: self.endpoint,
                     describe=lambda own: [own],
@@ -328,7 +328,7 @@ def serve(
     keep_memory()
     raise_open_files()
     if config.cluster and config.order_path != "python":  # `up --single` would pass it to services
-        give_way()
+        lengthen_time_slice()
     try:
         pin(config.cpu)
         if uvloop.run(leaving_no_tasks(_serve(config, on_started, source, before_stop))):

@@ -12,7 +12,7 @@ from exchange.errors import OperatorFault
 from exchange.node.cluster.link_certificates import LinkCertificates
 from exchange.node_api.session.codec_choice import build_codec
 from exchange.rpc.access.auth import read_token_file
-from exchange.rpc.access.credentials import Credentials
+from exchange.rpc.access.credentials import NodeCredentials
 from replication.links.port import LinkError
 
 
@@ -53,7 +53,7 @@ def _alarms(config: NodeConfig) -> list[str]:
     build_engine(config.engine)
     build_codec(config.codec)
     alarms: list[str] = []
-    Credentials(config).look(lambda _name, text: alarms.append(text))
+    NodeCredentials(config).look(lambda _name, text: alarms.append(text))
     if config.cluster:
         alarms.append(LinkCertificates(config.cluster.tls, config.node_name).alarm(time.time()))
     return alarms

@@ -17,9 +17,9 @@ from grpc import StatusCode, aio
 from exchange.config.node_config import LimitsConfig
 from exchange.errors import ClientFault
 from exchange.rpc.access.auth import Metadata
-from exchange.rpc.access.connection_shedding import Crowd
-from exchange.rpc.access.disconnect import ConnectionEnd
-from exchange.rpc.access.unauthenticated import Strangers
+from exchange.rpc.access.call_limits.connection_shedding import ConnectionShedder
+from exchange.rpc.access.call_limits.disconnect import ConnectionCloser
+from exchange.rpc.access.call_limits.unauthenticated import UnauthenticatedQueue
 from exchange.rpc.dispatch import Context, abort
 from exchange.rpc.translate.field_checks import malformed
 from exchange.rpc.translate.status import answer
@@ -35,7 +35,7 @@ MESSAGE_S = 3.0
 Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"  # generic for type checkers only
 
 
-class Door(aio.ServerInterceptor):
+class AdmissionInterceptor(aio.ServerInterceptor):
     """gRPC interceptor that queues unauthenticated calls behind authenticated ones.
 
     Args:
@@ -45,7 +45,10 @@ class Door(aio.ServerInterceptor):
     """
 
     def __init__(
-        self, is_known: Callable[[Metadata], bool], strangers: Strangers, health: Strangers
+        self,
+        is_known: Callable[[Metadata], bool],
+        strangers: UnauthenticatedQueue,
+        health: UnauthenticatedQueue,
     ) -> None:
         self._is_known = is_known
         self._strangers = strangers
@@ -69,21 +72,24 @@ class Door(aio.ServerInterceptor):
         return handler
 
 
-def build_door(is_known: Callable[[Metadata], bool], limits: LimitsConfig) -> Door:
+def build_door(is_known: Callable[[Metadata], bool], limits: LimitsConfig) -> AdmissionInterceptor:
     """The door of a node with these limits."""
-    end = ConnectionEnd().end
-    waiting, heard = Crowd(limits.calls, end), Crowd(limits.caller_calls, end)
+    end = ConnectionCloser().end
+    waiting, heard = (
+        ConnectionShedder(limits.calls, end),
+        ConnectionShedder(limits.caller_calls, end),
+    )
     rate = limits.stranger_rate
-    return Door(
+    return AdmissionInterceptor(
         is_known,
-        Strangers(rate, waiting, heard),
-        health=Strangers(HEALTH_FACTOR * rate, waiting, heard),
+        UnauthenticatedQueue(rate, waiting, heard),
+        health=UnauthenticatedQueue(HEALTH_FACTOR * rate, waiting, heard),
     )
 
 
 # For gRPC it reads a stream, whatever the method is. Other handlers hear of a call with its
 # message, so who sends none would hold calls that nobody counts.
-def _after_turn(handler: Handler | None, strangers: Strangers) -> Handler:
+def _after_turn(handler: Handler | None, strangers: UnauthenticatedQueue) -> Handler:
     async def handle(requests: AsyncIterator[Any], context: Context) -> None:
         async with strangers.turn_of(context.peer()):
             if handler is None:

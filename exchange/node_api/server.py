@@ -52,8 +52,8 @@ from exchange.node_api.servicers.runtime.runtime_servicer import RuntimeServicer
 from exchange.node_api.servicers.shards.shard_servicer import ShardServicer
 from exchange.node_api.servicers.shards.shard_transfer_servicer import ShardTransferServicer
 from exchange.node_api.session.codec_choice import build_codec
-from exchange.rpc.access.callers import Callers
-from exchange.rpc.access.credentials import Credentials
+from exchange.rpc.access.call_limits.callers import CallLimiter
+from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.account_scope import AccountScope
 from exchange.rpc.call import Policy
 from exchange.rpc.catalogue import node_services
@@ -79,7 +79,7 @@ OF_CLIENTS = ("ExecuteBatchError raised in core", "Invalid encoding on")
 STOP_GRACE_S = 5.0
 
 
-class Audience(Enum):
+class HealthScope(Enum):
     """On which nodes a gRPC service reports healthy: the primary, readable nodes, or all."""
 
     TRADING = "trading"
@@ -87,11 +87,11 @@ class Audience(Enum):
     ANYONE = "anyone"
 
 
-Servicers = dict[Audience, dict[str, object]]
+Servicers = dict[HealthScope, dict[str, object]]
 """What answers each service, by its name."""
 
 
-class GatewayServer:
+class NodeApiServer:
     """The server of one node's public API. Event loop thread only.
 
     Args:
@@ -117,7 +117,7 @@ class GatewayServer:
         *,
         codec: OrderCodec | None = None,
         cluster: ClusterControl | None = None,
-        credentials: Credentials | None = None,
+        credentials: NodeCredentials | None = None,
         replay: Replay | None = None,
         registry: CollectorRegistry = REGISTRY,
         only_status: bool = False,
@@ -128,10 +128,10 @@ class GatewayServer:
         self._shutdown = Shutdown()
         self._port = 0
         self._is_trading = self._is_reading = not only_status
-        self._credentials = credentials or Credentials(config)
+        self._credentials = credentials or NodeCredentials(config)
         authenticator = self._credentials.authenticator
         limits = config.limits
-        callers = Callers(calls_max=limits.calls, caller_calls_max=limits.caller_calls)
+        callers = CallLimiter(calls_max=limits.calls, caller_calls_max=limits.caller_calls)
         self._health = HealthService(callers)
         doors = []
         if has_strangers(config):
@@ -156,21 +156,21 @@ class GatewayServer:
         self._ouch: OuchListener | None = None
         self._links: LinkListener | None = None
         policies: tuple[Policy, ...] = ()
-        servicers: Servicers = {Audience.ANYONE: {}}
+        servicers: Servicers = {HealthScope.ANYONE: {}}
         if self._market is not None:
             servicers, policies = self._market_servicers(self._market, heartbeat_s)
-        servicers[Audience.ANYONE]["ClusterService"] = status
+        servicers[HealthScope.ANYONE]["ClusterService"] = status
         audiences = {name: audience for audience, named in servicers.items() for name in named}
-        self._audiences: dict[str, Audience] = {}
+        self._audiences: dict[str, HealthScope] = {}
         for service in node_services():
-            audience = audiences.get(service.name, Audience.TRADING)
+            audience = audiences.get(service.name, HealthScope.TRADING)
             self._audiences[service.full_name] = audience
-            is_refused = only_status and audience is Audience.TRADING
+            is_refused = only_status and audience is HealthScope.TRADING
             dispatcher.add_to(
                 self._server,
                 service,
-                _NeverAsked() if is_refused else servicers[audience][service.name],
-                guard=partial(self._before_call, core, is_open=audience is Audience.ANYONE),
+                _AbsentServicer() if is_refused else servicers[audience][service.name],
+                guard=partial(self._before_call, core, is_open=audience is HealthScope.ANYONE),
                 policies=policies,
             )
         health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
@@ -205,7 +205,7 @@ class GatewayServer:
         orders = OrderServicer(core, codec, bounds, heartbeat_s=heartbeat_s, offer=offer)
         gate, approvals, shards = KycGate(core), Approvals(core), ShardGuard(core)
         servicers: Servicers = {
-            Audience.TRADING: {
+            HealthScope.TRADING: {
                 "AccessService": AccessServicer(core, credentials.secret_box),
                 "AccountGateService": gate,
                 "AdminService": AdminServicer(core),
@@ -222,7 +222,7 @@ class GatewayServer:
                 "RunawayService": RunawayServicer(core),
                 "ShardTransferService": ShardTransferServicer(core, shards),
             },
-            Audience.READING: {
+            HealthScope.READING: {
                 "BackupService": BackupServicer(self._config, credentials.secret_box.path),
                 "DarkService": DarkServicer(core, heartbeat_s=heartbeat_s),
                 "EventService": EventServicer(
@@ -233,7 +233,7 @@ class GatewayServer:
                 "ReferenceDataService": ReferenceDataServicer(core),
                 "RuntimeService": self._runtime,
             },
-            Audience.ANYONE: {"ShardService": ShardServicer(core, shards)},
+            HealthScope.ANYONE: {"ShardService": ShardServicer(core, shards)},
         }
         scales, stops = partial(scale_guard, core.directory), SubAccountStops(core)
         inherited, scope = SubAccountLimits(core), AccountScope(core.directory)
@@ -304,7 +304,11 @@ class GatewayServer:
         self._is_trading, self._is_reading = trading, reading
         if not self._port or self._shutdown.begun:
             return
-        healthy = {Audience.TRADING: trading, Audience.READING: reading, Audience.ANYONE: True}
+        healthy = {
+            HealthScope.TRADING: trading,
+            HealthScope.READING: reading,
+            HealthScope.ANYONE: True,
+        }
         for name, audience in self._audiences.items():
             self._health.set(name, healthy=healthy[audience])
 
@@ -341,7 +345,7 @@ def _is_of_concern(record: logging.LogRecord) -> bool:
     return not record.getMessage().startswith(OF_CLIENTS)
 
 
-class _NeverAsked:
+class _AbsentServicer:
     """A placeholder servicer on a node without a market. The guard of each call refuses it."""
 
     def __getattr__(self, name: str) -> Callable[..., None]:

@@ -33,7 +33,7 @@ def join_messages(messages: list[bytes]) -> bytes:
     return b"".join(len(message).to_bytes(2, "big") + message for message in messages)
 
 
-class Packet(NamedTuple):
+class MoldPacket(NamedTuple):
     """A MoldUDP64 downstream packet. Without messages, `sequence` is the next one to be sent."""
 
     session: bytes
@@ -41,7 +41,7 @@ class Packet(NamedTuple):
     messages: list[bytes]
 
     @classmethod
-    def decode(cls, data: bytes) -> Packet:
+    def decode(cls, data: bytes) -> MoldPacket:
         """Raises ValueError."""
         if len(data) < HEADER.size:
             raise ValueError(f"a packet of {len(data)} bytes has no header")
@@ -52,7 +52,7 @@ class Packet(NamedTuple):
         return cls(session, sequence, messages)
 
 
-class Arbiter:
+class LineArbiter:
     """A/B line arbitration for MoldUDP64: it delivers the messages of all lines in order, once."""
 
     def __init__(self, next_sequence: int) -> None:

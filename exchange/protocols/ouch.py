@@ -106,7 +106,7 @@ def side_code(order: OrderState) -> bytes:
     return next(code for code, (side, mark) in sides if side == order.side and flags & mark == mark)
 
 
-class Port(NamedTuple):
+class OuchPort(NamedTuple):
     """An OUCH login's order namespace, which maps its tokens to client order ids and back.
 
     Its orders are those of its member whose client order id has its prefix.

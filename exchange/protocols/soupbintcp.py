@@ -36,7 +36,7 @@ def packet(kind: bytes, payload: bytes = b"") -> bytes:
 
 
 @dataclass(frozen=True, slots=True)
-class Login:
+class SoupLogin:
     """A SoupBinTCP login request.
 
     Session "" is the current one; sequence 0 asks for new messages only.
@@ -55,7 +55,7 @@ class Login:
         return packet(LOGIN, text.encode("ascii"))
 
     @classmethod
-    def decode(cls, payload: bytes) -> Login:
+    def decode(cls, payload: bytes) -> SoupLogin:
         """Read a payload whose fields are padded on either side."""
         text = _text(payload, _LOGIN_BYTES)
         return cls(text[:6].strip(), text[6:16].strip(), text[16:26].strip(), _number(text[26:]))
@@ -80,7 +80,7 @@ def _number(text: str) -> int:
     return int(digits)
 
 
-class Framer:
+class SoupFramer:
     """Splits a byte stream into SoupBinTCP packets."""
 
     def __init__(self) -> None:
@@ -110,10 +110,10 @@ class ServerSession:
     def __init__(self, now: float) -> None:
         self.is_accepted = False
         self.is_closed = False
-        self._framer = Framer()
+        self._framer = SoupFramer()
         self._heard = self._sent = now
 
-    def receive(self, data: bytes, now: float) -> Iterator[Login | bytes]:
+    def receive(self, data: bytes, now: float) -> Iterator[SoupLogin | bytes]:
         """The login, then unsequenced messages. Accept or reject the login before iterating on."""
         for kind, payload in self._framer.feed(data):
             if self.is_accepted:
@@ -122,7 +122,7 @@ class ServerSession:
                 self.is_closed = True
                 return
             if kind == LOGIN and not self.is_accepted:
-                yield Login.decode(payload)
+                yield SoupLogin.decode(payload)
             elif kind == UNSEQUENCED and self.is_accepted:
                 yield payload
             elif kind not in (DEBUG, CLIENT_HEARTBEAT):

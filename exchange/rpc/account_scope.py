@@ -12,8 +12,8 @@ from google.protobuf.descriptor import MethodDescriptor
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.directory import Directory
+from exchange.rpc.access.accounts.sub_accounts import sub_account_hint
 from exchange.rpc.access.permissions import Permission, denied
-from exchange.rpc.access.sub_accounts import sub_account_hint
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.catalogue import describe
 

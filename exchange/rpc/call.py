@@ -13,7 +13,7 @@ from exchange.rpc.access.principal import Principal
 from exchange.rpc.shutdown import Shutdown
 
 if TYPE_CHECKING:
-    from exchange.rpc.translate.status import Answer
+    from exchange.rpc.translate.status import ErrorStatus
 
 
 class NestedCalls(Protocol):
@@ -31,7 +31,7 @@ class NestedCalls(Protocol):
     def stream(self, rpc: str, request: bytes, call: Call) -> AsyncGenerator[bytes, None]:
         """The serialized messages of a server stream, with its policies."""
 
-    def status(self, error: Exception) -> Answer:
+    def status(self, error: Exception) -> ErrorStatus:
         """The status for an error. A refusal is audited under ORIGIN."""
 
 

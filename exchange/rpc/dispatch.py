@@ -29,9 +29,9 @@ from grpc import StatusCode, aio
 from exchange.errors import InvariantViolation, NotServing, Overloaded, invalid
 from exchange.model.notation.price_scale import PRICE_SCALES_KEY
 from exchange.model.store.shards import ROUTING_KEY
-from exchange.rpc.access.access_log import ORIGIN, AccessLog, Origin
+from exchange.rpc.access.access_log import ORIGIN, AccessLog, RequestOrigin
 from exchange.rpc.access.auth import PEER_KEY, AuthContext, Authenticator, Metadata
-from exchange.rpc.access.callers import Caller, Callers
+from exchange.rpc.access.call_limits.callers import CallerUsage, CallLimiter
 from exchange.rpc.access.key_auth import DELEGATION_KEY
 from exchange.rpc.access.open_streams import OpenStreams, metadata_of
 from exchange.rpc.access.permissions import GRANTS, OPERATE, Permission, denied, require
@@ -47,7 +47,7 @@ from exchange.rpc.translate.field_checks import (
     check_strings,
     malformed,
 )
-from exchange.rpc.translate.status import DETAILS_KEY, Answer, answer
+from exchange.rpc.translate.status import DETAILS_KEY, ErrorStatus, answer
 
 log = logging.getLogger("lockstep.gateway")
 
@@ -66,7 +66,7 @@ SELF_SERVICE = {Permission.OWN_CREDENTIALS, Permission.OWN_ACCOUNTS}
 Context = aio.ServicerContext[Any, Any]
 
 
-class Rpc(NamedTuple):
+class BoundRpc(NamedTuple):
     """One RPC as the dispatcher has bound it: request type, permission, guard and metrics."""
 
     name: str
@@ -101,7 +101,7 @@ class Dispatcher:
         authenticator: Authenticator,
         metrics: CallMetrics,
         shutdown: Shutdown,
-        callers: Callers,
+        callers: CallLimiter,
         *,
         access_log: AccessLog,
         fail: Callable[[BaseException], None],
@@ -117,7 +117,7 @@ class Dispatcher:
         self._fail = fail
         self._deadline_s_max = deadline_s_max
         self._message_bytes_max = message_bytes_max
-        self._bound: dict[str, tuple[Rpc, str, Callable[..., Any]]] = {}
+        self._bound: dict[str, tuple[BoundRpc, str, Callable[..., Any]]] = {}
 
     def add_to(
         self,
@@ -138,7 +138,7 @@ class Dispatcher:
             metrics = self._metrics.method(_kind_of(method), service.full_name, method.name)
             declared = describe(method)
             rules = declared.rules
-            rpc = Rpc(
+            rpc = BoundRpc(
                 method.full_name,
                 declared.request_class,
                 metrics,
@@ -158,7 +158,7 @@ class Dispatcher:
         server.add_registered_method_handlers(service.full_name, handlers)
 
     def _bind(
-        self, rpc: Rpc, kind: str, behaviour: Callable[..., Any]
+        self, rpc: BoundRpc, kind: str, behaviour: Callable[..., Any]
     ) -> grpc.RpcMethodHandler[Any, Any]:
         # Without (de)serializers grpc gives and takes bytes; mypy's stubs do not know that.
         if kind == "unary":
@@ -168,14 +168,14 @@ class Dispatcher:
         return grpc.stream_stream_rpc_method_handler(self._bidi_stream(rpc, behaviour))
 
     def _unary(
-        self, rpc: Rpc, behaviour: Callable[[Any, Call], Awaitable[Message]]
+        self, rpc: BoundRpc, behaviour: Callable[[Any, Call], Awaitable[Message]]
     ) -> Callable[[bytes, Context], Awaitable[bytes]]:
         async def handle(raw: bytes, context: Context) -> bytes:
             rpc.metrics.started()
             self._shutdown.enter()
             begun = time.perf_counter()
             code = StatusCode.CANCELLED
-            caller: Caller | None = None
+            caller: CallerUsage | None = None
             try:
                 call, caller = self._admit(rpc, context)
                 request = self._decode(rpc, raw)
@@ -200,16 +200,16 @@ class Dispatcher:
         return handle
 
     def _server_stream(
-        self, rpc: Rpc, behaviour: Callable[[Any, Call], AsyncIterator[Message | bytes]]
+        self, rpc: BoundRpc, behaviour: Callable[[Any, Call], AsyncIterator[Message | bytes]]
     ) -> Callable[[bytes, Context], AsyncIterator[bytes]]:
         return self._stream(rpc, partial(self._messages, rpc, behaviour))
 
     async def _messages(
         self,
-        rpc: Rpc,
+        rpc: BoundRpc,
         behaviour: Callable[[Any, Call], AsyncIterator[Message | bytes]],
         call: Call,
-        caller: Caller,
+        caller: CallerUsage,
         raw: bytes,
     ) -> AsyncGenerator[bytes, None]:
         request = self._decode(rpc, raw)
@@ -222,17 +222,17 @@ class Dispatcher:
                 await _close(messages)
 
     def _bidi_stream(
-        self, rpc: Rpc, behaviour: Callable[[AsyncIterator[bytes], Call], AsyncIterator[bytes]]
+        self, rpc: BoundRpc, behaviour: Callable[[AsyncIterator[bytes], Call], AsyncIterator[bytes]]
     ) -> Callable[[AsyncIterator[bytes], Context], AsyncIterator[bytes]]:
         def open_stream(
-            call: Call, _caller: Caller, messages: AsyncIterator[bytes]
+            call: Call, _caller: CallerUsage, messages: AsyncIterator[bytes]
         ) -> AsyncIterator[bytes]:
             return behaviour(messages, call)
 
         return self._stream(rpc, open_stream)
 
     def _stream(
-        self, rpc: Rpc, open_stream: Callable[[Call, Caller, Any], AsyncIterator[bytes]]
+        self, rpc: BoundRpc, open_stream: Callable[[Call, CallerUsage, Any], AsyncIterator[bytes]]
     ) -> Callable[[Any, Context], AsyncIterator[bytes]]:
         async def handle(received: Any, context: Context) -> AsyncIterator[bytes]:
             rpc.metrics.started()
@@ -240,7 +240,7 @@ class Dispatcher:
             begun = time.perf_counter()
             code = StatusCode.CANCELLED
             stream: AsyncIterator[bytes] | None = None
-            caller: Caller | None = None
+            caller: CallerUsage | None = None
             requests = received if isinstance(received, bytes) else RequestStream(received)
             try:
                 call, caller = self._admit(rpc, context)
@@ -272,7 +272,7 @@ class Dispatcher:
 
         return handle
 
-    def _admit(self, rpc: Rpc, context: Context) -> tuple[Call, Caller]:
+    def _admit(self, rpc: BoundRpc, context: Context) -> tuple[Call, CallerUsage]:
         metadata = metadata_of(context)
         request_id = metadata.get(REQUEST_ID_KEY)
         if request_id:
@@ -283,14 +283,14 @@ class Dispatcher:
         return call, self._callers.enter(call.principal, context.peer)
 
     def _authorize(
-        self, rpc: Rpc, metadata: Metadata, peer: AuthContext, guard: Callable[[], None]
+        self, rpc: BoundRpc, metadata: Metadata, peer: AuthContext, guard: Callable[[], None]
     ) -> Call:
         address = str(metadata[PEER_KEY])
-        ORIGIN.set(Origin(self._access_log, NOBODY, address, rpc.name))
+        ORIGIN.set(RequestOrigin(self._access_log, NOBODY, address, rpc.name))
         principal = self._authenticator.principal(
             metadata, peer, is_operator_call=rpc.is_operator_call
         )
-        ORIGIN.set(Origin(self._access_log, principal, address, rpc.name))
+        ORIGIN.set(RequestOrigin(self._access_log, principal, address, rpc.name))
         guard()
         if rpc.permission is None:
             raise denied(f"{rpc.name} declares no permission; see options.proto")
@@ -298,12 +298,12 @@ class Dispatcher:
         routing = str(metadata.get(ROUTING_KEY, ""))
         return Call(principal, self._shutdown, PRICE_SCALES_KEY in metadata, routing)
 
-    def _leave(self, caller: Caller | None) -> None:
+    def _leave(self, caller: CallerUsage | None) -> None:
         if caller is not None:
             self._callers.leave(caller)
         self._shutdown.leave()
 
-    def _told(self, name: str, error: Exception) -> Answer:
+    def _told(self, name: str, error: Exception) -> ErrorStatus:
         told = answer(error)
         if told.code in REFUSALS and (origin := ORIGIN.get()):
             origin.record("refusal", f"{told.reason}: {told.message}")
@@ -313,7 +313,7 @@ class Dispatcher:
             self._fail(error)
         return told
 
-    def _decode(self, rpc: Rpc, raw: bytes) -> Message:
+    def _decode(self, rpc: BoundRpc, raw: bytes) -> Message:
         check_size(len(raw), self._message_bytes_max)
         try:
             request = rpc.request_class.FromString(raw)
@@ -351,7 +351,7 @@ class _Nested:
         return self._dispatcher._authorize(bound, metadata, self._auth_context, lambda: None)
 
     @contextmanager
-    def counted(self, call: Call) -> Iterator[Caller]:
+    def counted(self, call: Call) -> Iterator[CallerUsage]:
         callers = self._dispatcher._callers
         caller = callers.enter(call.principal, lambda: self._peer)
         try:
@@ -378,7 +378,7 @@ class _Nested:
                 async for message in messages:
                     yield message
 
-    def status(self, error: Exception) -> Answer:
+    def status(self, error: Exception) -> ErrorStatus:
         origin = ORIGIN.get()
         return self._dispatcher._told(origin.action if origin else "a nested call", error)
 
@@ -397,7 +397,7 @@ async def _close(stream: object) -> None:
 
 @asynccontextmanager
 async def strangers_call(
-    callers: Callers, context: Context, requests: RequestStream[Any] | None = None
+    callers: CallLimiter, context: Context, requests: RequestStream[Any] | None = None
 ) -> AsyncIterator[None]:
     """While a stream is open that is not of this API; it counts as one of its host's.
 
@@ -416,7 +416,7 @@ async def strangers_call(
         callers.leave(caller)
 
 
-async def abort(context: Context, told: Answer) -> None:
+async def abort(context: Context, told: ErrorStatus) -> None:
     """End the call with a status; always raises grpc's AbortError, which ends the handler."""
     trailing = (*(context.trailing_metadata() or ()), (DETAILS_KEY, told.details))
     await context.abort(told.code, told.message, trailing)

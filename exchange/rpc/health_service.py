@@ -13,7 +13,7 @@ from grpc import StatusCode
 from grpc_health.v1 import health, health_pb2
 from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 
-from exchange.rpc.access.callers import Callers
+from exchange.rpc.access.call_limits.callers import CallLimiter
 from exchange.rpc.dispatch import strangers_call
 
 
@@ -24,7 +24,7 @@ class HealthService:
         callers: watchers are counted there, by their host.
     """
 
-    def __init__(self, callers: Callers) -> None:
+    def __init__(self, callers: CallLimiter) -> None:
         self._callers = callers
         self._statuses = {health.OVERALL_HEALTH: HealthCheckResponse.SERVING}
         self._changed = asyncio.Event()

@@ -36,7 +36,7 @@ FIRST_KINDS = ["busts", "cash", "roles"]
 """What release 0.2.0 stored for `all`."""
 
 
-class Held(msgspec.Struct, frozen=True):
+class HeldRequest(msgspec.Struct, frozen=True):
     """A sensitive request that waits for a second approver, or has had that decision.
 
     `summary` is set if the sentence for the approver needs more than the request and the directory.
@@ -111,7 +111,7 @@ async def hold(
     caller: Principal,
     *,
     summarize: Callable[[Any], Awaitable[str]],
-    write: Callable[[str, Held], Awaitable[object]],
+    write: Callable[[str, HeldRequest], Awaitable[object]],
     fingerprint: Callable[[bytes], str] | None = None,
 ) -> None:
     """Raise APPROVAL_REQUIRED, unless the request is approved and was to be repeated.
@@ -135,7 +135,7 @@ async def hold(
         raise invalid("request", f"only {REQUEST_BYTES_MAX} bytes can wait for approval; split it")
     key = hash_secret(f"{caller.name}/{action}/{raw.hex()}")[:20]
     summary = await summarize(request)
-    held = records.decoded(APPROVALS, key, Held)
+    held = records.decoded(APPROVALS, key, HeldRequest)
     if held and repeats and held.current_state == "approved" and held.request == raw:
         await write(key, replace(held, state="done"))
         return
@@ -143,7 +143,7 @@ async def hold(
         user, now = Identities(records).user(caller.user), time.time()
         requester = Principal(operator=caller.operator, user=caller.user, role=caller.role)
         uid = user.uid if user else ""
-        held = Held(action, raw, requester, uid, now, now + LIFETIME_S, summary=summary)
+        held = HeldRequest(action, raw, requester, uid, now, now + LIFETIME_S, summary=summary)
         await write(key, held)
     if held.current_state != "pending":
         raise held.closed(key)
@@ -154,7 +154,9 @@ async def hold(
     )
 
 
-async def carry_out(records: Records, held: Held, handler: Handler, call: Call) -> Held:
+async def carry_out(
+    records: Records, held: HeldRequest, handler: Handler, call: Call
+) -> HeldRequest:
     """Run an approved request, and return it with its outcome."""
     requester = held.requester
     user = Identities(records).user(requester.user)

@@ -52,7 +52,7 @@ async def record_page(
             if count > size:  # the extra row shows that there is another page
                 return
 
-    found = await core.feeds.turns.read(rows())
+    found = await core.feeds.read_scheduler.read(rows())
     token = keys[-1] if len(keys) == SCAN_MAX else ""
     return [one for _, one in found[:size]], found[size - 1][0] if len(found) > size else token
 

@@ -8,7 +8,7 @@ from typing import Any
 from grpc_reflection.v1alpha import reflection
 from grpc_reflection.v1alpha.reflection_pb2 import ServerReflectionRequest, ServerReflectionResponse
 
-from exchange.rpc.access.callers import Callers
+from exchange.rpc.access.call_limits.callers import CallLimiter
 from exchange.rpc.dispatch import strangers_call
 from exchange.rpc.request_stream import RequestStream
 
@@ -21,7 +21,7 @@ class ReflectionService:
         callers: streams are counted there, by their host.
     """
 
-    def __init__(self, services: Iterable[str], callers: Callers) -> None:
+    def __init__(self, services: Iterable[str], callers: CallLimiter) -> None:
         self._answers = reflection.aio.ReflectionServicer([*services, reflection.SERVICE_NAME])
         self._callers = callers
 

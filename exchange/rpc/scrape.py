@@ -16,8 +16,8 @@ from prometheus_client import CollectorRegistry, make_wsgi_app
 from exchange.config.address import is_loopback, parse_address
 from exchange.config.node_config import TlsConfig, check_metrics_listen
 from exchange.errors import OperatorFault
-from exchange.rpc.access.listener_tls import ListenerTls
-from exchange.rpc.access.tls_context import certificate_owner
+from exchange.rpc.access.tls.listener_tls import ListenerTls
+from exchange.rpc.access.tls.tls_context import certificate_owner
 
 REQUEST_S = 5.0
 HEAD_BYTES_MAX = 16 << 10

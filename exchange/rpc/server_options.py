@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from exchange.config.node_config import NodeConfig
-from exchange.rpc.access.open_files import connections_max
+from exchange.rpc.access.call_limits.open_files import connections_max
 
 LAST_WORDS_S = 0.25
 """For the last answers to leave; watchers of the health service would stay for ever."""

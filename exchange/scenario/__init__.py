@@ -21,6 +21,13 @@ from __future__ import annotations
 
 from exchange.scenario.faults import MalformedScenario, UnsupportedScenario
 from exchange.scenario.parser import parse
-from exchange.scenario.run import Difference, Outcome, run
+from exchange.scenario.run import Difference, ScenarioResult, run
 
-__all__ = ["Difference", "MalformedScenario", "Outcome", "UnsupportedScenario", "parse", "run"]
+__all__ = [
+    "Difference",
+    "MalformedScenario",
+    "ScenarioResult",
+    "UnsupportedScenario",
+    "parse",
+    "run",
+]

@@ -11,10 +11,10 @@ from collections.abc import Sequence
 
 from exchange.scenario.decimals import normal
 from exchange.scenario.grammar import LISTED_ON_DEMAND, NEVER_SILENT
-from exchange.scenario.statement import Statement, Words
+from exchange.scenario.statement import LineTokens, Statement
 
 
-def matches(expected: Words, actual: Words) -> bool:
+def matches(expected: LineTokens, actual: LineTokens) -> bool:
     """Whether an actual event is what one `<` line says."""
     return (
         expected.word == actual.word
@@ -27,7 +27,7 @@ def matches(expected: Words, actual: Words) -> bool:
     )
 
 
-def relevant(statement: Statement, reports: Sequence[Words]) -> list[Words]:
+def relevant(statement: Statement, reports: Sequence[LineTokens]) -> list[LineTokens]:
     """The reports that the statement's `<` lines are compared with.
 
     Without any such line these are the reports that it must not cause; with some, all but those
@@ -40,7 +40,7 @@ def relevant(statement: Statement, reports: Sequence[Words]) -> list[Words]:
     return [report for report in reports if report.word not in unlisted]
 
 
-def holds(statement: Statement, actual: Sequence[Words]) -> bool:
+def holds(statement: Statement, actual: Sequence[LineTokens]) -> bool:
     """Whether the relevant reports are exactly the statement's `<` lines, up to its wildcard."""
     expected = statement.expectations
     if len(actual) < len(expected):

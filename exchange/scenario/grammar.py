@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from exchange.scenario.statement import Kind
+from exchange.scenario.statement import StatementKind
 from exchange.scenario.terms import FLAG_WORDS, KEYS
 
 
-class Form(NamedTuple):
+class LineSyntax(NamedTuple):
     """The syntax of one kind of line in a scenario file.
 
     Args:
@@ -54,13 +54,13 @@ _LIMIT_KEYS = _set(
     " portfolio_margin"
 )
 
-SETUP: dict[str, Form] = {
-    "instrument": Form(
+SETUP: dict[str, LineSyntax] = {
+    "instrument": LineSyntax(
         "instrument SYMBOL tick=0.01 lot=1 [field=value ...]",
         (1, 1),
         INSTRUMENT_KEYS | {"request_id", "min_price", "price_decimals"},
     ),
-    "member": Form(
+    "member": LineSyntax(
         "member NAME [standing=active|disabled] [cancel_on_disconnect=yes|no] [limit=value ...]",
         (1, 1),
         _LIMIT_KEYS
@@ -69,73 +69,75 @@ SETUP: dict[str, Form] = {
             " session_burst fee_tier restricted lei"
         ),
     ),
-    "account": Form(
+    "account": LineSyntax(
         "account MEMBER NAME [standing=active|disabled] [reduce_only=yes|no]",
         (2, 2),
         _set("standing reduce_only request_id"),
     ),
-    "sub_account": Form("sub_account MEMBER MAIN.NAME", (2, 2)),
-    "phase": Form("phase SYMBOL PHASE", (2, 2)),
-    "time": Form("time +5m", (1, 1)),
+    "sub_account": LineSyntax("sub_account MEMBER MAIN.NAME", (2, 2)),
+    "phase": LineSyntax("phase SYMBOL PHASE", (2, 2)),
+    "time": LineSyntax("time +5m", (1, 1)),
 }
 
-COMMANDS: dict[str, Form] = {
-    "new": Form(
+COMMANDS: dict[str, LineSyntax] = {
+    "new": LineSyntax(
         "new MEMBER CL_ORD_ID SYMBOL buy|sell QTY [@ PRICE | market] [key=value ...] [flags]",
         (5, 5),
         _NEW_KEYS,
         _set("market more").union(FLAG_WORDS),
         priced=True,
     ),
-    "replace": Form(
+    "replace": LineSyntax(
         "replace MEMBER CL_ORD_ID [qty=80] [price=10.01] [new=ID] [stop=10.5] ...",
         (2, 2),
         _REPLACE_KEYS,
     ),
-    "cancel": Form("cancel MEMBER CL_ORD_ID [new=CL_ORD_ID]", (2, 2), _set("new")),
-    "mass_cancel": Form(
+    "cancel": LineSyntax("cancel MEMBER CL_ORD_ID [new=CL_ORD_ID]", (2, 2), _set("new")),
+    "mass_cancel": LineSyntax(
         "mass_cancel MEMBER [symbol=ABC] [side=buy] [account=NAME] [new=CL_ORD_ID]",
         (1, 1),
         _set("symbol side account new"),
         _set("quotes"),
     ),
-    "phase": Form("phase SYMBOL PHASE", (2, 2), _set("request_id")),
-    "halt": Form(
+    "phase": LineSyntax("phase SYMBOL PHASE", (2, 2), _set("request_id")),
+    "halt": LineSyntax(
         "halt SYMBOL|market|asset_class=CRYPTO [reason=NEWS] [cancel]",
         (0, 1),
         _OPERATOR | {"asset_class"},
         _set("cancel"),
     ),
-    "resume": Form(
+    "resume": LineSyntax(
         "resume SYMBOL|market|asset_class=CRYPTO [reason=NEWS] [direct]",
         (0, 1),
         _OPERATOR | {"asset_class"},
         _set("direct"),
     ),
-    "kill": Form(
+    "kill": LineSyntax(
         "kill session=M|account=A|member=M|instrument=SYMBOL|market",
         (0, 0),
         _OPERATOR | _set("session account member instrument"),
         _set("market"),
     ),
-    "release": Form(
+    "release": LineSyntax(
         "release session=M|account=A|member=M|instrument=SYMBOL|market",
         (0, 0),
         _OPERATOR | _set("session account member instrument"),
         _set("market"),
     ),
-    "disconnect": Form("disconnect MEMBER", (1, 1)),
-    "bust": Form("bust TRADE", (1, 1), _OPERATOR),
-    "correct": Form("correct TRADE [qty=50] [price=10.00]", (1, 1), _OPERATOR | _set("qty price")),
-    "repeat": Form("repeat [MEMBER CL_ORD_ID]", (0, 2)),
-    "open_session": Form("open_session SYMBOL|market", (1, 1), _set("request_id")),
-    "close_session": Form("close_session SYMBOL|market", (1, 1), _set("request_id")),
-    "cancel_all": Form(
+    "disconnect": LineSyntax("disconnect MEMBER", (1, 1)),
+    "bust": LineSyntax("bust TRADE", (1, 1), _OPERATOR),
+    "correct": LineSyntax(
+        "correct TRADE [qty=50] [price=10.00]", (1, 1), _OPERATOR | _set("qty price")
+    ),
+    "repeat": LineSyntax("repeat [MEMBER CL_ORD_ID]", (0, 2)),
+    "open_session": LineSyntax("open_session SYMBOL|market", (1, 1), _set("request_id")),
+    "close_session": LineSyntax("close_session SYMBOL|market", (1, 1), _set("request_id")),
+    "cancel_all": LineSyntax(
         "cancel_all [member=M] [account=A] [symbol=ABC] [side=buy] [reason=WHY]",
         (0, 0),
         _OPERATOR | _set("member account symbol side"),
     ),
-    "rules": Form(
+    "rules": LineSyntax(
         "rules SYMBOL [dynamic_band=10%] [breaker=none|instrument|market] [random_end=+30s] ...",
         (1, 1),
         _set(
@@ -143,61 +145,61 @@ COMMANDS: dict[str, Form] = {
             " breaker_halt breaker_cutoff min_closing request_id"
         ),
     ),
-    "schedule": Form(
+    "schedule": LineSyntax(
         "schedule SYMBOL|market|ASSET_CLASS [+10m:PHASE[:+5m] ...] "
         "[+10m:regular|extended[:200%][:no_cancels] ...]",
         (1, 64),
         _set("request_id"),
     ),
-    "day_ends": Form("day_ends [+24h ...]", (0, 64), _set("request_id")),
-    "dark": Form(
+    "day_ends": LineSyntax("day_ends [+24h ...]", (0, 64), _set("request_id")),
+    "dark": LineSyntax(
         "dark SYMBOL [block=200] [continuous=yes|no] [cross=+15m|none] [side=yes|no] [open=yes|no]",
         (1, 1),
         _set("block continuous cross side open request_id"),
     ),
-    "index": Form("index SYMBOL VALUE", (2, 2), _set("request_id")),
-    "update": Form(
+    "index": LineSyntax("index SYMBOL VALUE", (2, 2), _set("request_id")),
+    "update": LineSyntax(
         "update SYMBOL [field=value ...]", (1, 1), INSTRUMENT_KEYS | {"request_id", "symbol"}
     ),
-    "failover": Form("failover [after=+5m]", (0, 0), _set("after")),
-    "deposit": Form("deposit MEMBER CURRENCY AMOUNT", (3, 3), _set("account request_id")),
-    "transfer": Form(
+    "failover": LineSyntax("failover [after=+5m]", (0, 0), _set("after")),
+    "deposit": LineSyntax("deposit MEMBER CURRENCY AMOUNT", (3, 3), _set("account request_id")),
+    "transfer": LineSyntax(
         "transfer FROM TO ASSET|SYMBOL AMOUNT [price=10.00] [overdraft]",
         (4, 4),
         _set("price settles"),
         _set("overdraft"),
     ),
-    "hold": Form("hold MEMBER CURRENCY AMOUNT", (3, 3), _set("account")),
-    "protect": Form(
+    "hold": LineSyntax("hold MEMBER CURRENCY AMOUNT", (3, 3), _set("account")),
+    "protect": LineSyntax(
         "protect MEMBER [window=+1s] [freeze=+5s] [trades=3] [qty=100] [net_qty=50]",
         (1, 1),
         _set("account window freeze trades qty net_qty"),
     ),
-    "deliver": Form("deliver MEMBER SYMBOL QTY [cost=10.00]", (3, 3), _set("account cost")),
-    "fees": Form(
+    "deliver": LineSyntax("deliver MEMBER SYMBOL QTY [cost=10.00]", (3, 3), _set("account cost")),
+    "fees": LineSyntax(
         "fees SYMBOL|market [maker=-1bp] [taker=3bp]",
         (1, 1),
         _set("maker taker auction tier maker_per_unit taker_per_unit auction_per_unit per_order"),
         _set("round in_received_asset"),
     ),
-    "split": Form("split SYMBOL NEW:OLD [reason=WHY]", (2, 2), _OPERATOR),
-    "limits": Form(
+    "split": LineSyntax("split SYMBOL NEW:OLD [reason=WHY]", (2, 2), _OPERATOR),
+    "limits": LineSyntax(
         "limits MEMBER [account=NAME] [limit=value ...]",
         (1, 1),
         _LIMIT_KEYS | {"account", "request_id"},
     ),
-    "restrict": Form(
+    "restrict": LineSyntax(
         "restrict [member=M] [account=M:NAME] [symbol=ABC] [reason=WHY]",
         (0, 0),
         _OPERATOR | _set("member account symbol"),
     ),
-    "unrestrict": Form(
+    "unrestrict": LineSyntax(
         "unrestrict [member=M] [account=M:NAME] [symbol=ABC] [reason=WHY]",
         (0, 0),
         _OPERATOR | _set("member account symbol"),
     ),
-    "adv": Form("adv SYMBOL QTY", (2, 2), _set("request_id")),
-    "margin": Form(
+    "adv": LineSyntax("adv SYMBOL QTY", (2, 2), _set("request_id")),
+    "margin": LineSyntax(
         "margin SYMBOL [initial=50%] [maintenance=25%] [initial_amount=500] ...",
         (1, 1),
         _set(
@@ -205,17 +207,19 @@ COMMANDS: dict[str, Form] = {
             " spread_maintenance option option_floor scan"
         ),
     ),
-    "mark": Form(
+    "mark": LineSyntax(
         "mark SYMBOL [price=10.00] [index=10.00] [valid=+1m]",
         (1, 1),
         _set("price index scenarios valid"),
     ),
-    "owe": Form("owe MEMBER NAME CURRENCY AMOUNT", (4, 4), _set("account")),
-    "exercise": Form("exercise MEMBER SYMBOL QTY [cash]", (3, 3), _set("account"), _set("cash")),
-    "settle": Form("settle SYMBOL", (1, 1)),
-    "dividend": Form("dividend SYMBOL AMOUNT", (2, 2)),
-    "ex_date": Form("ex_date SYMBOL dividend=0.25|split=2:1", (1, 1), _set("dividend split")),
-    "matching": Form(
+    "owe": LineSyntax("owe MEMBER NAME CURRENCY AMOUNT", (4, 4), _set("account")),
+    "exercise": LineSyntax(
+        "exercise MEMBER SYMBOL QTY [cash]", (3, 3), _set("account"), _set("cash")
+    ),
+    "settle": LineSyntax("settle SYMBOL", (1, 1)),
+    "dividend": LineSyntax("dividend SYMBOL AMOUNT", (2, 2)),
+    "ex_date": LineSyntax("ex_date SYMBOL dividend=0.25|split=2:1", (1, 1), _set("dividend split")),
+    "matching": LineSyntax(
         "matching SYMBOL [limit_band=5%] [top_order=yes] [lead=MEMBER lead_share=40%] ...",
         (1, 1),
         _set(
@@ -223,14 +227,14 @@ COMMANDS: dict[str, Form] = {
             " lead lead_share"
         ),
     ),
-    "price_protection": Form("price_protection SYMBOL 10%", (2, 2)),
-    "ipo": Form("ipo SYMBOL start|release", (2, 2)),
-    "runaway": Form(
+    "price_protection": LineSyntax("price_protection SYMBOL 10%", (2, 2)),
+    "ipo": LineSyntax("ipo SYMBOL start|release", (2, 2)),
+    "runaway": LineSyntax(
         "runaway MEMBER [account=NAME] [window=+1m] [loss=1000] [executions=50] ...",
         (1, 1),
         _set("account window loss notional executions rejections warning currency"),
     ),
-    "perpetual": Form(
+    "perpetual": LineSyntax(
         "perpetual SYMBOL [fund=MEMBER] [tiers=50000:20:1%,...] [leverage=10] [interval=+8h] ...",
         (1, 1),
         _set(
@@ -239,132 +243,144 @@ COMMANDS: dict[str, Form] = {
             " backstop request_id"
         ),
     ),
-    "leverage": Form(
+    "leverage": LineSyntax(
         "leverage MEMBER SYMBOL LEVERAGE [mode=cross|isolated]",
         (3, 3),
         _set("mode account request_id"),
     ),
-    "move_margin": Form(
+    "move_margin": LineSyntax(
         "move_margin MEMBER SYMBOL AMOUNT [isolated] [position_side=long|short]",
         (3, 3),
         _set("account position_side request_id"),
         _set("isolated"),
     ),
-    "position_mode": Form("position_mode MEMBER hedge|one_way", (2, 2), _set("account request_id")),
-    "emergency_close": Form("emergency_close [reason=WHY]", (0, 0), _set("reason")),
+    "position_mode": LineSyntax(
+        "position_mode MEMBER hedge|one_way", (2, 2), _set("account request_id")
+    ),
+    "emergency_close": LineSyntax("emergency_close [reason=WHY]", (0, 0), _set("reason")),
 }
 
-LOOKS: dict[str, Form] = {
-    "book": Form("book SYMBOL", (1, 1)),
-    "order": Form(
+LOOKS: dict[str, LineSyntax] = {
+    "book": LineSyntax("book SYMBOL", (1, 1)),
+    "order": LineSyntax(
         "order CL_ORD_ID|MEMBER:CL_ORD_ID [status=NEW] [cum=50] [leaves=50] ...",
         (1, 1),
         _set("status cum leaves qty price reason stop display"),
     ),
-    "position": Form("position MEMBER SYMBOL QTY [account=NAME]", (3, 3), _set("account")),
-    "cash": Form(
+    "position": LineSyntax("position MEMBER SYMBOL QTY [account=NAME]", (3, 3), _set("account")),
+    "cash": LineSyntax(
         "cash MEMBER CURRENCY AMOUNT [reserved=..] [equity=..]",
         (3, 3),
         _set("account reserved equity power initial maintenance withdrawable"),
     ),
-    "contract": Form(
+    "contract": LineSyntax(
         "contract SYMBOL [mark=100] [rate=0.01%] ...",
         (1, 1),
         _set("mark index stale rate open_interest fund"),
     ),
-    "wallet": Form(
+    "wallet": LineSyntax(
         "wallet MEMBER CURRENCY [balance=100] [available=50] ...",
         (2, 2),
         _set(
             "account balance isolated unrealised initial order maintenance available transferable"
         ),
     ),
-    "exposure": Form(
+    "exposure": LineSyntax(
         "exposure MEMBER SYMBOL [qty=10] [liquidation=90] ...",
         (2, 2),
         _set("account position_side qty leverage mode entry unrealised margin liquidation rank"),
     ),
-    "stops": Form("stops SYMBOL COUNT", (2, 2)),
-    "digest": Form("digest equal", (1, 1)),
-    "interest": Form("interest SYMBOL none|buy|sell|both|either", (2, 2)),
-    "last": Form("last SYMBOL PRICE|none [qty=50]", (2, 2), _set("qty")),
+    "stops": LineSyntax("stops SYMBOL COUNT", (2, 2)),
+    "digest": LineSyntax("digest equal", (1, 1)),
+    "interest": LineSyntax("interest SYMBOL none|buy|sell|both|either", (2, 2)),
+    "last": LineSyntax("last SYMBOL PRICE|none [qty=50]", (2, 2), _set("qty")),
 }
 
-STATEMENTS: dict[Kind, dict[str, Form]] = {
-    Kind.SETUP: SETUP,
-    Kind.COMMAND: COMMANDS,
-    Kind.LOOK: LOOKS,
+STATEMENTS: dict[StatementKind, dict[str, LineSyntax]] = {
+    StatementKind.SETUP: SETUP,
+    StatementKind.COMMAND: COMMANDS,
+    StatementKind.LOOK: LOOKS,
 }
 
 _TERMS = _set("qty cum leaves price")
 _REPEATED = _set("poss_dup")
 
-EXPECTATIONS: dict[str, Form] = {
-    "accepted": Form("accepted CL_ORD_ID", (1, 1), _TERMS, _REPEATED),
-    "rejected": Form("rejected CL_ORD_ID reason=...", (1, 1), _TERMS | {"reason"}, _REPEATED),
-    "trade": Form(
+EXPECTATIONS: dict[str, LineSyntax] = {
+    "accepted": LineSyntax("accepted CL_ORD_ID", (1, 1), _TERMS, _REPEATED),
+    "rejected": LineSyntax("rejected CL_ORD_ID reason=...", (1, 1), _TERMS | {"reason"}, _REPEATED),
+    "trade": LineSyntax(
         "trade BUYER SELLER QTY @ PRICE",
         (3, 3),
         _set("id aggressor buy_leaves sell_leaves book buy_fee sell_fee"),
         priced=True,
     ),
-    "canceled": Form(
+    "canceled": LineSyntax(
         "canceled CL_ORD_ID [leaves=50] [reason=...]",
         (1, 1),
         _TERMS | {"reason"},
         _REPEATED,
     ),
-    "replaced": Form(
+    "replaced": LineSyntax(
         "replaced CL_ORD_ID [leaves=80]", (1, 1), _TERMS | {"orig", "priority"}, _REPEATED
     ),
-    "cancel_rejected": Form(
+    "cancel_rejected": LineSyntax(
         "cancel_rejected CL_ORD_ID reason=...", (1, 1), _set("reason status"), _REPEATED
     ),
-    "expired": Form("expired CL_ORD_ID", (1, 1), _TERMS | {"reason"}),
-    "triggered": Form("triggered CL_ORD_ID [by=10.50]", (1, 1), _TERMS | {"by"}),
-    "restated": Form(
+    "expired": LineSyntax("expired CL_ORD_ID", (1, 1), _TERMS | {"reason"}),
+    "triggered": LineSyntax("triggered CL_ORD_ID [by=10.50]", (1, 1), _TERMS | {"by"}),
+    "restated": LineSyntax(
         "restated CL_ORD_ID [price=..] [leaves=..]", (1, 1), _TERMS | {"reason"}, _REPEATED
     ),
-    "terms": Form(
+    "terms": LineSyntax(
         "terms CL_ORD_ID [stop=10.50] [price=..] [offset=..] [display=..]",
         (1, 1),
         _TERMS.union(KEYS),
     ),
-    "phase": Form("phase SYMBOL PHASE", (2, 2), _set("previous reason")),
-    "indicative": Form("indicative SYMBOL PRICE QTY", (3, 3), _set("imbalance")),
-    "busted": Form("busted TRADE", (1, 1), _set("reason qty price")),
-    "indication": Form("indication SYMBOL buy|sell|either QTY|gone", (3, 3)),
-    "crossed": Form("crossed SYMBOL PRICE|none QTY", (3, 3)),
-    "uncrossed": Form("uncrossed SYMBOL PRICE|none QTY", (3, 3), _set("imbalance")),
-    "extended": Form("extended SYMBOL PRICE", (2, 2)),
-    "interrupted": Form("interrupted SYMBOL PRICE [reference=10.00]", (2, 2), _set("reference")),
-    "tripped": Form("tripped SYMBOL LEVEL [scope=market]", (2, 2), _set("scope")),
-    "closing_price": Form("closing_price SYMBOL PRICE [source=...]", (2, 2), _set("source")),
-    "split": Form("split SYMBOL NEW:OLD", (2, 2), _set("reference last positions")),
-    "margin_call": Form(
+    "phase": LineSyntax("phase SYMBOL PHASE", (2, 2), _set("previous reason")),
+    "indicative": LineSyntax("indicative SYMBOL PRICE QTY", (3, 3), _set("imbalance")),
+    "busted": LineSyntax("busted TRADE", (1, 1), _set("reason qty price")),
+    "indication": LineSyntax("indication SYMBOL buy|sell|either QTY|gone", (3, 3)),
+    "crossed": LineSyntax("crossed SYMBOL PRICE|none QTY", (3, 3)),
+    "uncrossed": LineSyntax("uncrossed SYMBOL PRICE|none QTY", (3, 3), _set("imbalance")),
+    "extended": LineSyntax("extended SYMBOL PRICE", (2, 2)),
+    "interrupted": LineSyntax(
+        "interrupted SYMBOL PRICE [reference=10.00]", (2, 2), _set("reference")
+    ),
+    "tripped": LineSyntax("tripped SYMBOL LEVEL [scope=market]", (2, 2), _set("scope")),
+    "closing_price": LineSyntax("closing_price SYMBOL PRICE [source=...]", (2, 2), _set("source")),
+    "split": LineSyntax("split SYMBOL NEW:OLD", (2, 2), _set("reference last positions")),
+    "margin_call": LineSyntax(
         "margin_call MEMBER CALLED|MET|LIQUIDATED [equity=..] [required=..]",
         (2, 2),
         _set("account currency equity required"),
     ),
-    "variation": Form("variation MEMBER SYMBOL AMOUNT", (3, 3), _set("account price qty")),
-    "corrected": Form("corrected TRADE [qty=50] [price=10.00]", (1, 1), _set("reason qty price")),
-    "mass_canceled": Form("mass_canceled MEMBER [count=2]", (1, 1), _set("count"), _REPEATED),
-    "refused": Form(
+    "variation": LineSyntax("variation MEMBER SYMBOL AMOUNT", (3, 3), _set("account price qty")),
+    "corrected": LineSyntax(
+        "corrected TRADE [qty=50] [price=10.00]", (1, 1), _set("reason qty price")
+    ),
+    "mass_canceled": LineSyntax("mass_canceled MEMBER [count=2]", (1, 1), _set("count"), _REPEATED),
+    "refused": LineSyntax(
         "refused STATEMENT reason=... [detail=...]", (1, 1), _set("reason detail"), _REPEATED
     ),
-    "repeated": Form("repeated STATEMENT", (1, 1)),
-    "band": Form("band SYMBOL LOW|none HIGH|none", (3, 3), _set("reference limit_state")),
-    "liquidation": Form(
+    "repeated": LineSyntax("repeated STATEMENT", (1, 1)),
+    "band": LineSyntax("band SYMBOL LOW|none HIGH|none", (3, 3), _set("reference limit_state")),
+    "liquidation": LineSyntax(
         "liquidation MEMBER SYMBOL QTY", (3, 3), _set("account equity required target")
     ),
-    "exercised": Form("exercised MEMBER SYMBOL QTY", (3, 3), _set("account amount")),
-    "runaway": Form("runaway MEMBER MEASURE warning|tripped", (3, 3), _set("value limit")),
-    "perpetual": Form("perpetual SYMBOL [fund=MEMBER]", (1, 1), _set("fund")),
-    "leverage": Form("leverage MEMBER SYMBOL LEVERAGE [mode=cross]", (3, 3), _set("account mode")),
-    "margin_moved": Form("margin_moved MEMBER SYMBOL AMOUNT", (3, 3), _set("account isolated")),
-    "funding": Form("funding SYMBOL RATE [mark=100]", (2, 2), _set("mark open_interest")),
-    "payment": Form("payment MEMBER SYMBOL AMOUNT [cause=FUNDING]", (3, 3), _set("account cause")),
-    "ignored": Form("ignored KIND", (1, 1)),
+    "exercised": LineSyntax("exercised MEMBER SYMBOL QTY", (3, 3), _set("account amount")),
+    "runaway": LineSyntax("runaway MEMBER MEASURE warning|tripped", (3, 3), _set("value limit")),
+    "perpetual": LineSyntax("perpetual SYMBOL [fund=MEMBER]", (1, 1), _set("fund")),
+    "leverage": LineSyntax(
+        "leverage MEMBER SYMBOL LEVERAGE [mode=cross]", (3, 3), _set("account mode")
+    ),
+    "margin_moved": LineSyntax(
+        "margin_moved MEMBER SYMBOL AMOUNT", (3, 3), _set("account isolated")
+    ),
+    "funding": LineSyntax("funding SYMBOL RATE [mark=100]", (2, 2), _set("mark open_interest")),
+    "payment": LineSyntax(
+        "payment MEMBER SYMBOL AMOUNT [cause=FUNDING]", (3, 3), _set("account cause")
+    ),
+    "ignored": LineSyntax("ignored KIND", (1, 1)),
 }
 
 LISTED_ON_DEMAND = _set(

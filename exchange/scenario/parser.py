@@ -7,8 +7,15 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from exchange.scenario.faults import MalformedScenario, StatementFault, located
-from exchange.scenario.grammar import COMMANDS, EXPECTATIONS, LOOKS, SETUP, STATEMENTS, Form
-from exchange.scenario.statement import Expectation, Kind, LevelLine, Scenario, Statement, Words
+from exchange.scenario.grammar import COMMANDS, EXPECTATIONS, LOOKS, SETUP, STATEMENTS, LineSyntax
+from exchange.scenario.statement import (
+    Expectation,
+    LevelLine,
+    LineTokens,
+    Scenario,
+    Statement,
+    StatementKind,
+)
 
 _COMMENT = re.compile(r"(?:^|\s)#.*$")
 _COUNT = re.compile(r"x([0-9]{1,9})")
@@ -53,9 +60,9 @@ def _take(statements: list[Statement], line_no: int, content: str) -> None:
     elif first in {"bid", "ask"}:
         statements.append(_with_level(statements, line_no, content.split()))
     elif content.startswith(">"):
-        statements.append(_statement(line_no, Kind.COMMAND, content, content[1:].split()))
+        statements.append(_statement(line_no, StatementKind.COMMAND, content, content[1:].split()))
     elif first in SETUP or first in LOOKS:
-        kind = Kind.SETUP if first in SETUP else Kind.LOOK
+        kind = StatementKind.SETUP if first in SETUP else StatementKind.LOOK
         statements.append(_statement(line_no, kind, content, [first, *rest]))
     elif first in COMMANDS:
         raise StatementFault(f"a command begins with '>'; expected: > {COMMANDS[first].usage}")
@@ -64,14 +71,16 @@ def _take(statements: list[Statement], line_no: int, content: str) -> None:
         raise StatementFault(f"unknown statement {first!r}; expected '>', '<' or one of: {known}")
 
 
-def _statement(line_no: int, kind: Kind, content: str, words: list[str]) -> Statement:
-    taken = _words(STATEMENTS[kind], words, "command" if kind is Kind.COMMAND else "statement")
+def _statement(line_no: int, kind: StatementKind, content: str, words: list[str]) -> Statement:
+    taken = _words(
+        STATEMENTS[kind], words, "command" if kind is StatementKind.COMMAND else "statement"
+    )
     return Statement(line_no, kind, content, taken)
 
 
 def _with_expectation(statements: list[Statement], line_no: int, words: list[str]) -> Statement:
     """The last statement, taken off the list, with one more `<` line."""
-    if not statements or statements[-1].kind is Kind.LOOK:
+    if not statements or statements[-1].kind is StatementKind.LOOK:
         raise StatementFault("an expectation must follow its command")
     statement = statements[-1]
     if statement.wildcard_line:
@@ -96,7 +105,7 @@ def _with_level(statements: list[Statement], line_no: int, words: list[str]) -> 
     return replace(book, levels=(*book.levels, level))
 
 
-def _words(forms: Mapping[str, Form], words: list[str], what: str) -> Words:
+def _words(forms: Mapping[str, LineSyntax], words: list[str], what: str) -> LineTokens:
     """The words of a line by the form of its first one."""
     if not words:
         raise StatementFault(f"an empty {what}; expected one of: {', '.join(forms)}")
@@ -115,10 +124,10 @@ def _words(forms: Mapping[str, Form], words: list[str], what: str) -> Words:
             args.append(price)
         elif word == "trade":
             raise StatementFault(f"a trade has a price; expected: {form.usage}")
-    return Words(word, tuple(args), keys, tuple(flags))
+    return LineTokens(word, tuple(args), keys, tuple(flags))
 
 
-def _sort(form: Form, words: list[str]) -> tuple[list[str], dict[str, str], list[str]]:
+def _sort(form: LineSyntax, words: list[str]) -> tuple[list[str], dict[str, str], list[str]]:
     """The words of a line by what they are: in their places, keys ('@' is one), flags."""
     args: list[str] = []
     keys: dict[str, str] = {}

@@ -25,7 +25,7 @@ from exchange.model.store.namespaces import SUB_ACCOUNTS
 from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.scenario.faults import StatementFault
 from exchange.scenario.names import OrderNames, checked
-from exchange.scenario.statement import Words
+from exchange.scenario.statement import LineTokens
 from exchange.scenario.venue import Venue
 
 OPERATOR = "operator"
@@ -33,7 +33,7 @@ _YES_NO = {"yes": 1, "no": 0}
 _STANDINGS = {standing.name.lower(): standing for standing in Standing}
 
 
-class Parties:
+class ScenarioParties:
     """The members, accounts and sessions of a scenario run, created when first named."""
 
     def __init__(self, venue: Venue, names: OrderNames) -> None:
@@ -111,7 +111,7 @@ class Parties:
             raise StatementFault(f"{member} has no open session; its first command opens one")
         return self._sessions[member]
 
-    def disconnect(self, words: Words) -> list[Event]:
+    def disconnect(self, words: LineTokens) -> list[Event]:
         """`disconnect MEMBER`: its session is lost."""
         (member,) = words.args
         session_id = self.open_session_of(member)
@@ -122,7 +122,7 @@ class Parties:
         """All sessions are lost: a new epoch began."""
         self._sessions.clear()
 
-    def set_member(self, words: Words) -> list[Event]:
+    def set_member(self, words: LineTokens) -> list[Event]:
         """`member NAME [standing=...] [cancel_on_disconnect=...]`."""
         (name,) = words.args
         cancels = words.keys.get("cancel_on_disconnect")
@@ -141,7 +141,7 @@ class Parties:
         command = UpdateMember(member_id, standing, request_id, OPERATOR, lei)
         return self._venue.apply(command)
 
-    def set_account(self, words: Words) -> list[Event]:
+    def set_account(self, words: LineTokens) -> list[Event]:
         """`account MEMBER NAME [standing=...] [reduce_only=...]`."""
         member, name = words.args
         account_id = self.account_id(member, name)
@@ -156,7 +156,7 @@ class Parties:
         command = UpdateAccount(account_id, standing, request_id, OPERATOR, reduce_only=change)
         return self._venue.apply(command)
 
-    def sub_account(self, words: Words) -> list[Event]:
+    def sub_account(self, words: LineTokens) -> list[Event]:
         """`sub_account MEMBER MAIN.NAME`."""
         member, name = words.args
         if not (main := name.rpartition(".")[0]):
@@ -174,7 +174,7 @@ class Parties:
             self._accounts[names[account.member_id], account.name] = account.account_id
 
 
-def _standing(words: Words) -> int:
+def _standing(words: LineTokens) -> int:
     text = words.keys["standing"]
     if text.lower() not in _STANDINGS:
         raise StatementFault(f"standing is active or disabled, not {text!r}")

@@ -21,18 +21,18 @@ from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.retirement import RetiredRetry
-from exchange.model.orders.term_table import Term, Unit
+from exchange.model.orders.term_table import Term, TermUnit
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason
 from exchange.model.units import CASH_DECIMALS
 from exchange.model.versions.rules_version import RULES_8
 from exchange.scenario.decimals import decimals_of
 from exchange.scenario.names import OrderNames
-from exchange.scenario.parties import Parties
+from exchange.scenario.parties import ScenarioParties
 from exchange.scenario.render_market import market_words
 from exchange.scenario.render_money import money_words
 from exchange.scenario.render_perpetual import perpetual_words
-from exchange.scenario.statement import Words
+from exchange.scenario.statement import LineTokens
 from exchange.scenario.terms import KEYS
 from exchange.scenario.venue import Venue
 
@@ -115,7 +115,7 @@ _STATEMENT_OF = {
 }
 
 
-def line_of(words: Words, shown: Sequence[str] | None = None) -> str:
+def line_of(words: LineTokens, shown: Sequence[str] | None = None) -> str:
     """The words as a line of a file; `shown` names the keys to write (None = all there are)."""
     args = list(words.args)
     if words.word == "trade":
@@ -124,21 +124,21 @@ def line_of(words: Words, shown: Sequence[str] | None = None) -> str:
     return " ".join([words.word, *args, *words.flags, *keys])
 
 
-def expectation_of(words: Words) -> str:
+def expectation_of(words: LineTokens) -> str:
     """The `<` line that a rewrite puts for a report."""
     shown = ("reason",) if "poss_dup" in words.flags else _SHOWN.get(words.word, ())
     return f"< {line_of(words, shown)}"
 
 
-class Renderer:
+class EventRenderer:
     """Formats engine events as the expectation lines of a scenario file."""
 
-    def __init__(self, venue: Venue, names: OrderNames, parties: Parties) -> None:
+    def __init__(self, venue: Venue, names: OrderNames, parties: ScenarioParties) -> None:
         self._venue = venue
         self._names = names
         self._parties = parties
 
-    def reports(self, events: Sequence[Event]) -> list[Words]:
+    def reports(self, events: Sequence[Event]) -> list[LineTokens]:
         """The events that a file lists, in order; names and instruments are kept in step."""
         found = []
         for event in events:
@@ -197,24 +197,26 @@ class Renderer:
 
     def _term(self, order: OrderState, term: Term, value: Any) -> str:
         match term.unit:
-            case Unit.PRICE | Unit.TRAIL | Unit.OFFSET:
-                return self.price(value, order.instrument_id, is_step=term.unit is not Unit.PRICE)
-            case Unit.QUANTITY:
+            case TermUnit.PRICE | TermUnit.TRAIL | TermUnit.OFFSET:
+                return self.price(
+                    value, order.instrument_id, is_step=term.unit is not TermUnit.PRICE
+                )
+            case TermUnit.QUANTITY:
                 return self.qty(value, order.instrument_id)
-            case Unit.CHOICE:
+            case TermUnit.CHOICE:
                 return term.choices(value).name.lower() if value else "none"
-            case Unit.ID:
+            case TermUnit.ID:
                 return self._names.shown(order.member_id, value) or "none"
-        return decimal_text(value, CASH_DECIMALS if term.unit is Unit.CASH else 0)
+        return decimal_text(value, CASH_DECIMALS if term.unit is TermUnit.CASH else 0)
 
-    def _report(self, event: Event) -> Words | None:
+    def _report(self, event: Event) -> LineTokens | None:
         match event:
             case e.Accepted():
-                return Words("accepted", (self._name(event.order),), self.terms(event.order))
+                return LineTokens("accepted", (self._name(event.order),), self.terms(event.order))
             case e.Rejected():
                 reason = {"reason": RejectReason(event.reason).name}
                 keys = self.terms(event.order) | reason
-                return Words("rejected", (self._name(event.order),), keys)
+                return LineTokens("rejected", (self._name(event.order),), keys)
             case e.Trade():
                 return self._trade(event)
             case e.Canceled():
@@ -225,17 +227,19 @@ class Renderer:
                 orig = self._names.shown(event.order.member_id, event.orig_cl_ord_id)
                 priority = "kept" if event.kept_priority else "lost"
                 keys = self.terms(event.order) | {"orig": orig, "priority": priority}
-                return Words("replaced", (self._name(event.order),), keys)
+                return LineTokens("replaced", (self._name(event.order),), keys)
             case e.Restated():
                 reason = {"reason": CancelReason(event.reason).name}
                 keys = self.terms(event.order) | reason
-                return Words("restated", (self._name(event.order),), keys)
+                return LineTokens("restated", (self._name(event.order),), keys)
             case e.Triggered():
                 by = {"by": self.price(event.trigger_price, event.order.instrument_id)}
-                return Words("triggered", (self._name(event.order),), self.terms(event.order) | by)
+                return LineTokens(
+                    "triggered", (self._name(event.order),), self.terms(event.order) | by
+                )
             case e.TermsChanged():
                 keys = self.terms(event.order) | self.special_terms(event.order, event.terms)
-                return Words("terms", (self._name(event.order),), keys)
+                return LineTokens("terms", (self._name(event.order),), keys)
             case e.CancelRejected():
                 return self._cancel_rejected(event)
             case e.Repeated() | RetiredRetry():
@@ -243,27 +247,27 @@ class Renderer:
             case _:
                 return self._market_report(event)
 
-    def _market_report(self, event: Event) -> Words | None:
+    def _market_report(self, event: Event) -> LineTokens | None:
         match event:
             case e.MassCanceled():
                 member = self._parties.member_name(event.member_id)
-                return Words("mass_canceled", (member,), {"count": str(event.canceled_count)})
+                return LineTokens("mass_canceled", (member,), {"count": str(event.canceled_count)})
             case e.PhaseChanged():
                 symbol = self.symbol(event.instrument_id)
                 why = {"previous": Phase(event.previous).name, "reason": event.reason}
-                return Words("phase", (symbol, Phase(event.phase).name), why)
+                return LineTokens("phase", (symbol, Phase(event.phase).name), why)
             case e.AdminRejected():
                 keys = {"reason": RejectReason(event.reason).name}
                 if event.detail:
                     keys["detail"] = event.detail
                 flags = ("poss_dup",) if event.repeated else ()
-                return Words(
+                return LineTokens(
                     "refused", (_STATEMENT_OF[CommandKind(event.command_kind)],), keys, flags
                 )
             case e.AdminAccepted():
                 if not event.repeated:
                     return None
-                return Words("repeated", (_STATEMENT_OF[CommandKind(event.command_kind)],))
+                return LineTokens("repeated", (_STATEMENT_OF[CommandKind(event.command_kind)],))
             case TradeBusted() | TradeCorrected():
                 word = "busted" if isinstance(event, TradeBusted) else "corrected"
                 keys = {
@@ -271,9 +275,9 @@ class Renderer:
                     "price": self.price(event.price, event.instrument_id),
                     "reason": event.reason,
                 }
-                return Words(word, (f"T{event.trade_id}",), keys)
+                return LineTokens(word, (f"T{event.trade_id}",), keys)
             case e.CommandIgnored():
-                return Words("ignored", (str(event.kind),))
+                return LineTokens("ignored", (str(event.kind),))
             case _:
                 return (
                     market_words(event, self)
@@ -284,7 +288,7 @@ class Renderer:
     def _name(self, order: OrderState) -> str:
         return self._names.shown(order.member_id, order.cl_ord_id)
 
-    def _trade(self, trade: e.Trade) -> Words:
+    def _trade(self, trade: e.Trade) -> LineTokens:
         instrument_id = trade.instrument_id
         args = (
             self._name(trade.buy),
@@ -302,24 +306,24 @@ class Renderer:
         if trade.currency:
             keys["buy_fee"] = decimal_text(trade.buy_fee, CASH_DECIMALS)
             keys["sell_fee"] = decimal_text(trade.sell_fee, CASH_DECIMALS)
-        return Words("trade", args, keys)
+        return LineTokens("trade", args, keys)
 
-    def _left(self, word: str, order: OrderState, open_qty: int, reason: int) -> Words:
+    def _left(self, word: str, order: OrderState, open_qty: int, reason: int) -> LineTokens:
         keys = self.terms(order)
         keys["leaves"] = self.qty(open_qty, order.instrument_id)
         keys["reason"] = CancelReason(reason).name
-        return Words(word, (self._name(order),), keys)
+        return LineTokens(word, (self._name(order),), keys)
 
-    def _cancel_rejected(self, event: e.CancelRejected) -> Words:
+    def _cancel_rejected(self, event: e.CancelRejected) -> LineTokens:
         # Without an orig_cl_ord_id it was a mass cancel: it is about no single order.
         orig = event.orig_cl_ord_id
         name = self._names.shown(event.member_id, orig) if orig else "mass_cancel"
         keys = {"reason": RejectReason(event.reason).name}
         if event.ord_status:
             keys["status"] = OrdStatus(event.ord_status).name
-        return Words("cancel_rejected", (name,), keys)
+        return LineTokens("cancel_rejected", (name,), keys)
 
-    def _repeated(self, event: e.Repeated | RetiredRetry) -> Words:
+    def _repeated(self, event: e.Repeated | RetiredRetry) -> LineTokens:
         """The original acknowledgement, with `poss_dup` (R10.1)."""
         outcome, order = EventKind(event.outcome), event.order
         member_id, orig = order.member_id, event.orig_cl_ord_id
@@ -332,4 +336,4 @@ class Renderer:
         if event.reason:
             kind = CancelReason if outcome is EventKind.CANCELED else RejectReason
             keys["reason"] = kind(event.reason).name
-        return Words(_REPEATED_WORD[outcome], (name,), keys, ("poss_dup",))
+        return LineTokens(_REPEATED_WORD[outcome], (name,), keys, ("poss_dup",))

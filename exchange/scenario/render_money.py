@@ -12,8 +12,8 @@ from exchange.model.money.risk import MarginCallStatus
 from exchange.model.money.risk_event import MarginCall, VariationSettled
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import CASH_DECIMALS
-from exchange.scenario.parties import Parties
-from exchange.scenario.statement import Words
+from exchange.scenario.parties import ScenarioParties
+from exchange.scenario.statement import LineTokens
 
 
 class Formats(Protocol):
@@ -29,7 +29,7 @@ class Formats(Protocol):
         """A quantity in whole units."""
 
 
-def money_words(event: Event, parties: Parties, formats: Formats) -> Words | None:
+def money_words(event: Event, parties: ScenarioParties, formats: Formats) -> LineTokens | None:
     """The words of a margin call, a variation payment or a split; None for any other."""
     match event:
         case InstrumentSplit():
@@ -40,7 +40,7 @@ def money_words(event: Event, parties: Parties, formats: Formats) -> Words | Non
                 "positions": str(event.position_count),
             }
             ratio = f"{event.num}:{event.den}"
-            return Words("split", (formats.symbol(number), ratio), keys)
+            return LineTokens("split", (formats.symbol(number), ratio), keys)
         case MarginCall():
             member, account = parties.account_name(event.account_id)
             keys = {
@@ -49,7 +49,7 @@ def money_words(event: Event, parties: Parties, formats: Formats) -> Words | Non
                 "equity": decimal_text(event.equity, CASH_DECIMALS),
                 "required": decimal_text(event.requirement, CASH_DECIMALS),
             }
-            return Words("margin_call", (member, MarginCallStatus(event.status).name), keys)
+            return LineTokens("margin_call", (member, MarginCallStatus(event.status).name), keys)
         case VariationSettled():
             member, account = parties.account_name(event.account_id)
             number = event.instrument_id
@@ -59,12 +59,12 @@ def money_words(event: Event, parties: Parties, formats: Formats) -> Words | Non
                 "qty": formats.qty(event.qty, number),
             }
             amount = decimal_text(event.amount, CASH_DECIMALS)
-            return Words("variation", (member, formats.symbol(number), amount), keys)
+            return LineTokens("variation", (member, formats.symbol(number), amount), keys)
         case _:
             return _risk_words(event, parties, formats)
 
 
-def _risk_words(event: Event, parties: Parties, formats: Formats) -> Words | None:
+def _risk_words(event: Event, parties: ScenarioParties, formats: Formats) -> LineTokens | None:
     if isinstance(event, RunawayAlert):
         measure = RunawayMeasure(event.measure)
         decimals = CASH_DECIMALS if measure <= RunawayMeasure.NOTIONAL else 0
@@ -73,7 +73,7 @@ def _risk_words(event: Event, parties: Parties, formats: Formats) -> Words | Non
             "limit": decimal_text(event.limit, decimals),
         }
         level = "tripped" if event.tripped else "warning"
-        return Words(
+        return LineTokens(
             "runaway", (parties.member_name(event.member_id), measure.name.lower(), level), keys
         )
     if not isinstance(event, LiquidationOrdered | OptionExercised):
@@ -83,7 +83,7 @@ def _risk_words(event: Event, parties: Parties, formats: Formats) -> Words | Non
     args = (member, formats.symbol(number), formats.qty(event.qty, number))
     if isinstance(event, OptionExercised):
         amount = decimal_text(event.amount, CASH_DECIMALS)
-        return Words("exercised", args, {"account": account, "amount": amount})
+        return LineTokens("exercised", args, {"account": account, "amount": amount})
     figures = {"equity": event.equity, "required": event.requirement, "target": event.target}
     keys = {key: decimal_text(value, CASH_DECIMALS) for key, value in figures.items()}
-    return Words("liquidation", args, {"account": account, **keys})
+    return LineTokens("liquidation", args, {"account": account, **keys})

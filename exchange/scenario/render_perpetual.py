@@ -19,23 +19,23 @@ from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.decimals import rate_text
 from exchange.scenario.faults import StatementFault
-from exchange.scenario.parties import Parties
+from exchange.scenario.parties import ScenarioParties
 from exchange.scenario.render_money import Formats
-from exchange.scenario.statement import Words
+from exchange.scenario.statement import LineTokens
 
 
-def perpetual_words(event: Event, parties: Parties, formats: Formats) -> Words | None:
+def perpetual_words(event: Event, parties: ScenarioParties, formats: Formats) -> LineTokens | None:
     """The words of an event that only perpetuals have; None for any other."""
     match event:
         case PerpetualChanged(terms=terms):
             fund, _ = parties.account_name(terms.insurance_account_id)
-            return Words("perpetual", (formats.symbol(terms.instrument_id),), {"fund": fund})
+            return LineTokens("perpetual", (formats.symbol(terms.instrument_id),), {"fund": fund})
         case FundingFixed(instrument_id=number):
             keys = {
                 "mark": formats.price(event.mark, number),
                 "open_interest": formats.qty(event.open_interest, number),
             }
-            return Words("funding", (formats.symbol(number), rate_text(event.rate)), keys)
+            return LineTokens("funding", (formats.symbol(number), rate_text(event.rate)), keys)
         case LeverageChanged():
             word, value = "leverage", str(event.leverage)
             keys = {"mode": MarginMode(event.mode).name.lower()}
@@ -48,7 +48,7 @@ def perpetual_words(event: Event, parties: Parties, formats: Formats) -> Words |
         case _:
             return None
     member, keys["account"] = parties.account_name(event.account_id)
-    return Words(word, (member, formats.symbol(event.instrument_id), value), keys)
+    return LineTokens(word, (member, formats.symbol(event.instrument_id), value), keys)
 
 
 def contract_keys(engine: Engine, instrument: Instrument, formats: Formats) -> dict[str, str]:

@@ -16,7 +16,7 @@ INDENT = "  "
 """Before a price level that is new; a `<` line stands where its command stands."""
 
 
-class Change(NamedTuple):
+class StatementEdit(NamedTuple):
     """An edit of a scenario file: new text for a statement and for its attached lines.
 
     None leaves the statement as it is.
@@ -27,7 +27,7 @@ class Change(NamedTuple):
     attached: list[str] | None = None
 
 
-def rewritten(scenario: Scenario, changes: Iterable[Change]) -> str:
+def rewritten(scenario: Scenario, changes: Iterable[StatementEdit]) -> str:
     """The text of the file with the changes made."""
     lines: list[str | None] = list(scenario.lines)
     added: dict[int, list[str]] = {}

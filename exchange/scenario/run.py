@@ -16,19 +16,19 @@ from exchange.scenario.audit import audit
 from exchange.scenario.compare import holds, relevant
 from exchange.scenario.faults import NotSupportedFault, StatementFault, located
 from exchange.scenario.grammar import LISTED_ON_DEMAND
-from exchange.scenario.limit_desk import LimitDesk
-from exchange.scenario.margin_desk import MarginDesk
-from exchange.scenario.market_desk import MarketDesk
+from exchange.scenario.limit_statements import LimitStatements
+from exchange.scenario.margin_statements import MarginStatements
+from exchange.scenario.market_statements import MarketStatements
 from exchange.scenario.names import OrderNames
-from exchange.scenario.operator_desk import OperatorDesk
-from exchange.scenario.order_desk import OrderDesk
-from exchange.scenario.parties import Parties
-from exchange.scenario.perpetual_desk import PerpetualDesk
-from exchange.scenario.render import Renderer, expectation_of, line_of
-from exchange.scenario.rewrite import Change, rewritten
-from exchange.scenario.risk_desk import RiskDesk
+from exchange.scenario.operator_statements import OperatorStatements
+from exchange.scenario.order_statements import OrderStatements
+from exchange.scenario.parties import ScenarioParties
+from exchange.scenario.perpetual_statements import PerpetualStatements
+from exchange.scenario.render import EventRenderer, expectation_of, line_of
+from exchange.scenario.rewrite import StatementEdit, rewritten
+from exchange.scenario.risk_statements import RiskStatements
 from exchange.scenario.state_checks import StateChecks
-from exchange.scenario.statement import Kind, Scenario, Statement, Words
+from exchange.scenario.statement import LineTokens, Scenario, Statement, StatementKind
 from exchange.scenario.venue import Venue
 
 _NOT_SUPPORTED = "_NOT_SUPPORTED"
@@ -48,7 +48,7 @@ class Difference(NamedTuple):
     rewritable: bool = True
 
 
-class Outcome(NamedTuple):
+class ScenarioResult(NamedTuple):
     """The result of running a scenario. `text` is the file as it would pass."""
 
     differences: list[Difference]
@@ -56,7 +56,7 @@ class Outcome(NamedTuple):
     text: str
 
 
-def run(scenario: Scenario, engine_names: Sequence[str] = (REFERENCE,)) -> Outcome:
+def run(scenario: Scenario, engine_names: Sequence[str] = (REFERENCE,)) -> ScenarioResult:
     """Run a scenario from genesis.
 
     Args:
@@ -67,26 +67,26 @@ def run(scenario: Scenario, engine_names: Sequence[str] = (REFERENCE,)) -> Outco
         MalformedScenario: a statement cannot be carried out as it is written, or (its kind
             UnsupportedScenario) needs what the engine version does not have.
     """
-    return _Run(scenario, engine_names).to_its_end()
+    return _ScenarioRun(scenario, engine_names).to_its_end()
 
 
-class _Run:
+class _ScenarioRun:
     """One execution of a scenario: it runs each statement and collects the mismatches."""
 
     def __init__(self, scenario: Scenario, engine_names: Sequence[str]) -> None:
         self._scenario = scenario
         self._venue = Venue(engine_names)
         names = OrderNames()
-        parties = Parties(self._venue, names)
-        self._renderer = Renderer(self._venue, names, parties)
+        parties = ScenarioParties(self._venue, names)
+        self._renderer = EventRenderer(self._venue, names, parties)
         self._checks = StateChecks(self._venue, names, parties, self._renderer)
-        self._orders = orders = OrderDesk(self._venue, names, parties)
-        market = MarketDesk(self._venue, names)
-        risk = RiskDesk(self._venue, names, parties)
-        limits = LimitDesk(self._venue, names, parties)
-        margins = MarginDesk(self._venue, names, parties)
-        operators = OperatorDesk(self._venue, names, parties, market)
-        self._setup: dict[str, Callable[[Words], list[Event]]] = {
+        self._orders = orders = OrderStatements(self._venue, names, parties)
+        market = MarketStatements(self._venue, names)
+        risk = RiskStatements(self._venue, names, parties)
+        limits = LimitStatements(self._venue, names, parties)
+        margins = MarginStatements(self._venue, names, parties)
+        operators = OperatorStatements(self._venue, names, parties, market)
+        self._setup: dict[str, Callable[[LineTokens], list[Event]]] = {
             "instrument": operators.instrument,
             "member": risk.member,
             "account": parties.set_account,
@@ -94,7 +94,7 @@ class _Run:
             "phase": operators.phase_setup,
             "time": operators.time,
         }
-        self._commands: dict[str, Callable[[Words], list[Event]]] = {
+        self._commands: dict[str, Callable[[LineTokens], list[Event]]] = {
             "new": orders.new,
             "replace": orders.replace,
             "cancel": orders.cancel,
@@ -131,16 +131,16 @@ class _Run:
             "unrestrict": limits.unrestrict,
             "adv": limits.volume,
             **margins.statements(),
-            **PerpetualDesk(self._venue, names, parties).statements(),
+            **PerpetualStatements(self._venue, names, parties).statements(),
         }
         self._differences: list[Difference] = []
-        self._changes: list[Change] = []
+        self._changes: list[StatementEdit] = []
 
-    def to_its_end(self) -> Outcome:
+    def to_its_end(self) -> ScenarioResult:
         statements = self._scenario.statements
         for statement in statements:
             try:
-                if statement.kind is Kind.LOOK:
+                if statement.kind is StatementKind.LOOK:
                     self._look(statement)
                 else:
                     self._carry_out(statement)
@@ -155,12 +155,12 @@ class _Run:
                 end, "end of file", ["digest equal"], problems, rewritable=False
             )
             self._differences.append(difference)
-        commands = [one for one in statements if one.kind is Kind.COMMAND]
+        commands = [one for one in statements if one.kind is StatementKind.COMMAND]
         text = rewritten(self._scenario, self._changes)
-        return Outcome(self._differences, len(commands), text)
+        return ScenarioResult(self._differences, len(commands), text)
 
     def _carry_out(self, statement: Statement) -> None:
-        table = self._commands if statement.kind is Kind.COMMAND else self._setup
+        table = self._commands if statement.kind is StatementKind.COMMAND else self._setup
         reports = self._renderer.reports(table[statement.words.word](statement.words))
         actual = relevant(statement, reports)
         if holds(statement, actual):
@@ -174,7 +174,7 @@ class _Run:
         if not statement.attached_lines:
             # A list that is begun is whole: what was free while there was none belongs into it.
             actual = [report for report in reports if report.word not in LISTED_ON_DEMAND]
-        self._changes.append(Change(statement, None, self._rewritten(statement, actual)))
+        self._changes.append(StatementEdit(statement, None, self._rewritten(statement, actual)))
 
     def _note(self, statement: Statement, expected: list[str], actual: list[str]) -> None:
         if statement.wildcard_line:
@@ -185,7 +185,7 @@ class _Run:
             Difference(statement.line_no, statement.text, expected, actual or ["nothing"])
         )
 
-    def _rewritten(self, statement: Statement, actual: Sequence[Words]) -> list[str]:
+    def _rewritten(self, statement: Statement, actual: Sequence[LineTokens]) -> list[str]:
         lines = [expectation_of(report) for report in actual]
         if statement.wildcard_line:
             return [*lines[: len(statement.expectations)], "< ..."]
@@ -203,22 +203,22 @@ class _Run:
             rows = statement.levels
             expected = [f"{row.side} {row.price} {row.qty} x{row.order_count}" for row in rows]
             expected = expected or ["an empty book"]
-            self._changes.append(Change(statement, None, finding.attached))
+            self._changes.append(StatementEdit(statement, None, finding.attached))
         else:
             actual, expected = [finding.own], [statement.text]
-            self._changes.append(Change(statement, finding.own))
+            self._changes.append(StatementEdit(statement, finding.own))
         rewritable = not finding.problems
         difference = Difference(statement.line_no, statement.text, expected, actual, rewritable)
         self._differences.append(difference)
 
 
-def _refused_as_unsupported(reports: Sequence[Words]) -> list[str]:
+def _refused_as_unsupported(reports: Sequence[LineTokens]) -> list[str]:
     """The *_NOT_SUPPORTED reasons among the reports."""
     reasons = (report.keys.get("reason", "") for report in reports)
     return [reason for reason in reasons if reason.endswith(_NOT_SUPPORTED)]
 
 
-def _as_written(statement: Statement, position: int, report: Words) -> str:
+def _as_written(statement: Statement, position: int, report: LineTokens) -> str:
     """The report with the keys that the line in its place compares, and those always shown."""
     expected = statement.expectations
     asked = expected[position].words.keys if position < len(expected) else {}

@@ -15,11 +15,11 @@ from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.decimals import normal
 from exchange.scenario.faults import StatementFault
 from exchange.scenario.names import OrderNames
-from exchange.scenario.parties import Parties
-from exchange.scenario.perpetual_desk import position_side
-from exchange.scenario.render import Renderer, line_of
+from exchange.scenario.parties import ScenarioParties
+from exchange.scenario.perpetual_statements import position_side
+from exchange.scenario.render import EventRenderer, line_of
 from exchange.scenario.render_perpetual import contract_keys, exposure_keys, wallet_keys
-from exchange.scenario.statement import Statement, Words
+from exchange.scenario.statement import LineTokens, Statement
 from exchange.scenario.venue import Venue
 
 ORDERS_MAX = 1 << 40
@@ -34,7 +34,7 @@ _BALANCE = {
 }
 
 
-class Finding(NamedTuple):
+class StateCheckResult(NamedTuple):
     """The result of a scenario's check of engine state, such as a book or a position.
 
     `own` is the statement as it would hold, `attached` the lines below it (price levels), and
@@ -51,14 +51,14 @@ class StateChecks:
     """Executes a scenario's assertions on engine state: book, order, position and digest."""
 
     def __init__(
-        self, venue: Venue, names: OrderNames, parties: Parties, renderer: Renderer
+        self, venue: Venue, names: OrderNames, parties: ScenarioParties, renderer: EventRenderer
     ) -> None:
         self._venue = venue
         self._names = names
         self._parties = parties
         self._renderer = renderer
 
-    def look(self, statement: Statement) -> Finding:
+    def look(self, statement: Statement) -> StateCheckResult:
         """Compare one look with the state."""
         words = statement.words
         match words.word:
@@ -81,7 +81,7 @@ class StateChecks:
             case _:
                 return self._digest(words)
 
-    def _perpetual_keys(self, words: Words) -> dict[str, str]:
+    def _perpetual_keys(self, words: LineTokens) -> dict[str, str]:
         engine, name = self._venue.engine, words.args[-1]
         if words.word == "contract":
             return contract_keys(engine, self._instrument(name), self._renderer)
@@ -95,7 +95,7 @@ class StateChecks:
             keys |= {"position_side": words.keys["position_side"]} if side else {}
         return keys | {"account": account}
 
-    def _book(self, statement: Statement) -> Finding:
+    def _book(self, statement: Statement) -> StateCheckResult:
         instrument = self._instrument(statement.words.args[0])
         depth = self._venue.engine.depth(instrument.instrument_id, 0)
         if depth is None:
@@ -110,7 +110,7 @@ class StateChecks:
         expected.sort(key=lambda row: row[0] == "ask")
         found = [(side, normal(price), normal(qty), count) for side, price, qty, count in actual]
         lines = [f"{side} {price} {qty} x{count}" for side, price, qty, count in actual]
-        return Finding(expected == found, statement.text, lines)
+        return StateCheckResult(expected == found, statement.text, lines)
 
     def _levels(
         self, side: str, levels: list[LevelView], instrument: Instrument
@@ -126,7 +126,7 @@ class StateChecks:
             for level in levels
         ]
 
-    def _order(self, words: Words) -> Finding:
+    def _order(self, words: LineTokens) -> StateCheckResult:
         member_id, name = self._owner(words.args[0])
         cl_ord_id = self._names.current(member_id, name)
         view = self._venue.engine.order_by_cl_ord_id(member_id, cl_ord_id)
@@ -153,7 +153,7 @@ class StateChecks:
             raise StatementFault(f"several members have an order {name}; write {first}:{name}")
         return owners[0], name
 
-    def _cash(self, words: Words) -> Finding:
+    def _cash(self, words: LineTokens) -> StateCheckResult:
         member, currency, _ = words.args
         account_id = self._parties.known_account_id(member, words.keys.get("account", member))
         view = self._venue.engine.portfolio(account_id)
@@ -168,7 +168,7 @@ class StateChecks:
         finding = self._compared(words, (member, currency, cash), actual)
         return finding._replace(holds=finding.holds and normal(words.args[2]) == normal(cash))
 
-    def _position(self, words: Words) -> Finding:
+    def _position(self, words: LineTokens) -> StateCheckResult:
         member, symbol, qty = words.args
         instrument = self._instrument(symbol)
         member_id = self._parties.known_member_id(member)
@@ -183,17 +183,17 @@ class StateChecks:
             if view.account_id in accounts and view.instrument_id == instrument.instrument_id
         )
         actual = self._renderer.qty(held, instrument.instrument_id)
-        own = line_of(Words("position", (member, symbol, actual), words.keys))
-        return Finding(normal(qty) == actual, own)
+        own = line_of(LineTokens("position", (member, symbol, actual), words.keys))
+        return StateCheckResult(normal(qty) == actual, own)
 
-    def _stops(self, words: Words) -> Finding:
+    def _stops(self, words: LineTokens) -> StateCheckResult:
         symbol, count = words.args
         instrument_id = self._instrument(symbol).instrument_id
         live = self._venue.engine.orders(0, instrument_id, 0, ORDERS_MAX, live=True)
         actual = str(sum(view.is_waiting for view in live))
-        return Finding(normal(count) == actual, f"stops {symbol} {actual}")
+        return StateCheckResult(normal(count) == actual, f"stops {symbol} {actual}")
 
-    def _last(self, words: Words) -> Finding:
+    def _last(self, words: LineTokens) -> StateCheckResult:
         symbol, price = words.args
         instrument_id = self._instrument(symbol).instrument_id
         views = self._venue.engine.instruments()
@@ -205,26 +205,28 @@ class StateChecks:
         found = self._compared(words, (symbol, actual), {"qty": qty})
         return found._replace(holds=found.holds and normal(price) == normal(actual))
 
-    def _interest(self, words: Words) -> Finding:
+    def _interest(self, words: LineTokens) -> StateCheckResult:
         """The indications that stand in a dark book."""
         symbol, expected = words.args
         view = self._venue.engine.dark(self._instrument(symbol).instrument_id)
         sides = [event.side for event in view.indications] if view else []
         names = [Side(side).name.lower() if side else "either" for side in sides]
         actual = "both" if len(names) > 1 else "".join(names) or "none"
-        return Finding(expected == actual, f"interest {symbol} {actual}")
+        return StateCheckResult(expected == actual, f"interest {symbol} {actual}")
 
-    def _digest(self, words: Words) -> Finding:
+    def _digest(self, words: LineTokens) -> StateCheckResult:
         if words.args != ("equal",):
             raise StatementFault("expected: digest equal")
         problems = tuple(self._venue.verify())
-        return Finding(not problems, "digest equal", problems=problems)
+        return StateCheckResult(not problems, "digest equal", problems=problems)
 
-    def _compared(self, words: Words, args: tuple[str, ...], actual: dict[str, str]) -> Finding:
+    def _compared(
+        self, words: LineTokens, args: tuple[str, ...], actual: dict[str, str]
+    ) -> StateCheckResult:
         """Compare the keys that are written; the line that would hold has the same keys."""
         keys = {key: actual.get(key, "NONE") for key in words.keys}
         holds = all(normal(value) == normal(keys[key]) for key, value in words.keys.items())
-        return Finding(holds, line_of(Words(words.word, args, keys)))
+        return StateCheckResult(holds, line_of(LineTokens(words.word, args, keys)))
 
     def _instrument(self, symbol: str) -> Instrument:
         instrument = self._venue.instrument(symbol)

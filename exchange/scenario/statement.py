@@ -8,7 +8,7 @@ from enum import Enum
 from typing import NamedTuple
 
 
-class Kind(Enum):
+class StatementKind(Enum):
     """The category of a scenario statement: set-up, command, or check of state."""
 
     SETUP = "setup"
@@ -17,7 +17,7 @@ class Kind(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Words:
+class LineTokens:
     """A tokenised scenario line.
 
     `trade A1 B7 50 @ 10.00 id=T1` has the args A1, B7, 50 and 10.00.
@@ -36,7 +36,7 @@ class Expectation(NamedTuple):
     """An expected event in a scenario file: one line that starts with `<`."""
 
     line_no: int
-    words: Words
+    words: LineTokens
 
 
 class LevelLine(NamedTuple):
@@ -58,9 +58,9 @@ class Statement:
     """
 
     line_no: int
-    kind: Kind
+    kind: StatementKind
     text: str
-    words: Words
+    words: LineTokens
     expectations: tuple[Expectation, ...] = ()
     wildcard_line: int = 0
     levels: tuple[LevelLine, ...] = ()

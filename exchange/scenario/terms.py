@@ -9,7 +9,7 @@ from typing import Any
 from exchange.model.enums import TrailUnit
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.identity import REUSE_ID
-from exchange.model.orders.term_table import FLAGS, NAMED_TERMS, Term, Unit
+from exchange.model.orders.term_table import FLAGS, NAMED_TERMS, Term, TermUnit
 from exchange.model.orders.terms import ChangedTerms, OrderTerms
 from exchange.model.units import CASH_DECIMALS
 from exchange.scenario.decimals import to_integer, to_price
@@ -39,7 +39,9 @@ def order_terms(
 
 def changed_terms(keys: Mapping[str, str], qty_decimals: int, scale: PriceScale) -> ChangedTerms:
     """The terms that the keys of a `replace` change."""
-    offsets = {f"{t.name}_given": 1 for k, t in KEYS.items() if k in keys and t.unit is Unit.OFFSET}
+    offsets = {
+        f"{t.name}_given": 1 for k, t in KEYS.items() if k in keys and t.unit is TermUnit.OFFSET
+    }
     terms = _given(keys, qty_decimals, scale)
     return ChangedTerms(**terms, **offsets, price_scaled=int(not scale.is_default))
 
@@ -50,14 +52,14 @@ def _given(keys: Mapping[str, str], decimals: int, scale: PriceScale) -> dict[st
 
 def _value(term: Term, text: str, qty_decimals: int, scale: PriceScale) -> int | str:
     match term.unit:
-        case Unit.TRAIL if points := _BASIS_POINTS.fullmatch(text):
+        case TermUnit.TRAIL if points := _BASIS_POINTS.fullmatch(text):
             return int(points[1])
-        case Unit.PRICE | Unit.TRAIL | Unit.OFFSET:
-            return to_price(text, scale if term.unit is Unit.PRICE else scale.steps)
-        case Unit.QUANTITY | Unit.CASH:
-            return to_integer(text, CASH_DECIMALS if term.unit is Unit.CASH else qty_decimals)
-        case Unit.CHOICE:
+        case TermUnit.PRICE | TermUnit.TRAIL | TermUnit.OFFSET:
+            return to_price(text, scale if term.unit is TermUnit.PRICE else scale.steps)
+        case TermUnit.QUANTITY | TermUnit.CASH:
+            return to_integer(text, CASH_DECIMALS if term.unit is TermUnit.CASH else qty_decimals)
+        case TermUnit.CHOICE:
             return number_of(term.choices, text, term.option)
-        case Unit.COUNT if not _COUNT.fullmatch(text):
+        case TermUnit.COUNT if not _COUNT.fullmatch(text):
             raise StatementFault(f"{text!r} is not a valid {term.name}; expected a number")
-    return int(text) if term.unit is Unit.COUNT else text
+    return int(text) if term.unit is TermUnit.COUNT else text

@@ -19,9 +19,9 @@ from exchange.model.venue.editions import default_of
 from exchange.schedule.faults import ScheduleFault, TimeFault
 from exchange.schedule.moments import parse_length, parse_moment, show_length, show_moment, zone_of
 from exchange.schedule.session_entries import SessionEntry, band_percent, parse_entries, parse_kind
-from exchange.schedule.templates import Plan
+from exchange.schedule.templates import SchedulePlan
 from exchange.schedule.timeline import (
-    Period,
+    SessionOverride,
     Sessions,
     no_cancel_period,
     overlay,
@@ -37,7 +37,7 @@ _TEMPLATE_NOTE = """
 # If you move a step, move its sessions too."""
 
 
-class Step(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+class PhaseStepEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """A phase change in a schedule file: its time, the phase, and the length of a call.
 
     `session` and `band_factor` hold until the next step. `no_cancel_period` ends the call.
@@ -50,12 +50,14 @@ class Step(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_default
     band_factor: float | str | None = None
     no_cancel_period: str = ""
 
-    def periods(self, parsed: ScheduleStep, next_ns: int | None) -> Iterator[Period]:
+    def periods(self, parsed: ScheduleStep, next_ns: int | None) -> Iterator[SessionOverride]:
         """What it changes of the session. Raises ValueError or TimeFault."""
         if self.session:
-            yield Period(parsed.ts_ns, next_ns, "is_extended", parse_kind(self.session))
+            yield SessionOverride(parsed.ts_ns, next_ns, "is_extended", parse_kind(self.session))
         if self.band_factor is not None:
-            yield Period(parsed.ts_ns, next_ns, "band_percent", band_percent(self.band_factor))
+            yield SessionOverride(
+                parsed.ts_ns, next_ns, "band_percent", band_percent(self.band_factor)
+            )
         length_ns = parse_length(self.no_cancel_period) if self.no_cancel_period else 0
         if length_ns > parsed.call_ns:
             raise ValueError(
@@ -66,7 +68,7 @@ class Step(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_default
             yield no_cancel_period(parsed, length_ns, next_ns)
 
 
-class Document(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+class ScheduleFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """A trading schedule file: phase steps, sessions and day ends.
 
     Attributes:
@@ -90,7 +92,7 @@ class Document(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
     symbol: str = ""
     asset_class: str = ""
     day_ends: list[str] | None = None
-    steps: list[Step] = []
+    steps: list[PhaseStepEntry] = []
     sessions: list[SessionEntry] = []
     template_sessions: list[SessionEntry] = []
 
@@ -107,7 +109,7 @@ class Document(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
         except ValueError as error:
             raise ScheduleFault("FILE_INVALID", f"asset class {error}") from None
 
-    def plan(self, now_ns: int) -> Plan:
+    def plan(self, now_ns: int) -> SchedulePlan:
         """Its steps and day ends; `now_ns` is what `+10m` counts from. Raises ScheduleFault."""
         zone = self.local_zone() if self.zone else None
         steps = []
@@ -120,9 +122,9 @@ class Document(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
                 raise ScheduleFault("FILE_INVALID", f"step {number}: {fault}") from fault
             steps.append(ScheduleStep(ts_ns, phase.value, call_ns))
         ends = tuple(parse_moment(at, now_ns=now_ns, zone=zone) for at in self.day_ends or ())
-        return Plan(tuple(steps), ends)
+        return SchedulePlan(tuple(steps), ends)
 
-    def plan_with_sessions(self, now_ns: int, edition: str) -> tuple[Plan, Sessions]:
+    def plan_with_sessions(self, now_ns: int, edition: str) -> tuple[SchedulePlan, Sessions]:
         """What a venue of that edition gets. Raises ScheduleFault."""
         if self.sessions and self.template_sessions:
             why = "sessions and template_sessions cannot be combined; put all entries in one list"
@@ -138,8 +140,8 @@ class Document(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
             plan = plan._replace(steps=with_early_trading(plan.steps, sessions))
         return plan, sessions
 
-    def _periods(self, plan: Plan) -> list[Period]:
-        periods: list[Period] = []
+    def _periods(self, plan: SchedulePlan) -> list[SessionOverride]:
+        periods: list[SessionOverride] = []
         for number, (step, parsed) in enumerate(zip(self.steps, plan.steps, strict=True), 1):
             next_ns = plan.steps[number].ts_ns if number < len(plan.steps) else None
             try:
@@ -153,11 +155,13 @@ class Document(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
         return zone_of(self.zone or "UTC")
 
 
-def document_of(plan: Plan, zone: str, *, with_day_ends: bool = True, **about: str) -> Document:
+def document_of(
+    plan: SchedulePlan, zone: str, *, with_day_ends: bool = True, **about: str
+) -> ScheduleFile:
     """A plan as a document; `about` are `calendar`, `template`, `symbol`, `asset_class`."""
     local = zone_of(zone)
     steps = [
-        Step(
+        PhaseStepEntry(
             show_moment(step.ts_ns, local),
             Phase(step.phase).name.lower(),
             show_length(step.call_ns) if step.call_ns else "",
@@ -165,20 +169,20 @@ def document_of(plan: Plan, zone: str, *, with_day_ends: bool = True, **about: s
         for step in plan.steps
     ]
     ends = [show_moment(ns, local) for ns in plan.day_ends_ns] if with_day_ends else None
-    return Document(
+    return ScheduleFile(
         FORMAT, zone, day_ends=ends, steps=steps, sessions=[], template_sessions=[], **about
     )
 
 
-def read_document(text: bytes, form: str = "") -> Document:  # noqa: ARG001
+def read_document(text: bytes, form: str = "") -> ScheduleFile:  # noqa: ARG001
     """Parse a TOML or JSON schedule. `form` is ignored: it is detected. Raises ScheduleFault."""
     try:
-        return convert(parse(decode(text)), Document)
+        return convert(parse(decode(text)), ScheduleFile)
     except OperatorFault as error:
         raise ScheduleFault("FILE_INVALID", str(error)) from error
 
 
-def write_document(document: Document, form: str) -> str:
+def write_document(document: ScheduleFile, form: str) -> str:
     """The content of a file."""
     if form == JSON:
         return msgspec.json.format(msgspec.json.encode(document), indent=2).decode() + "\n"

@@ -8,7 +8,7 @@ from typing import Any
 
 from msgspec import structs
 
-from exchange.schedule.document import Document, document_of
+from exchange.schedule.document import ScheduleFile, document_of
 from exchange.schedule.moments import zone_of
 from exchange.schedule.session_entries import entries_of
 from exchange.schedule.sessions import ALWAYS, read_sessions
@@ -29,7 +29,7 @@ def generate(
     zone: str = "",
     day_end: time | None = None,
     **changed: Any,
-) -> Document:
+) -> ScheduleFile:
     """The steps and day ends from the first day to the last. Raises ScheduleFault.
 
     `changed` overrides fields of the template's `DayTemplate`.

@@ -26,7 +26,7 @@ from exchange.model.market.trading_rules import MINUTE_NS, ScheduleStep, Session
 from exchange.schedule.faults import ScheduleFault
 from exchange.schedule.moments import HOUR_NS, local_moment, zone_of
 from exchange.schedule.sessions import ALWAYS, CalendarSessions, TradingSession
-from exchange.schedule.timeline import Period, Sessions, no_cancel_period, overlay
+from exchange.schedule.timeline import SessionOverride, Sessions, no_cancel_period, overlay
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +65,7 @@ DAY_TEMPLATES = {
 TEMPLATES = (*DAY_TEMPLATES, CRYPTO)
 
 
-class Plan(NamedTuple):
+class SchedulePlan(NamedTuple):
     """A trading schedule as it is sent to the exchange: phase steps and day ends, in order."""
 
     steps: tuple[ScheduleStep, ...]
@@ -74,7 +74,7 @@ class Plan(NamedTuple):
 
 def plan_days(
     found: CalendarSessions, day: DayTemplate, *, day_end: time | None = None, zone: str = ""
-) -> Plan:
+) -> SchedulePlan:
     """The steps of every session.
 
     Args:
@@ -101,13 +101,13 @@ def plan_days(
                 "DAY_END_TOO_EARLY", f"the day end of {session.day} lies before its last step"
             )
         ends.append(end_ns)
-    return Plan(tuple(steps), tuple(ends))
+    return SchedulePlan(tuple(steps), tuple(ends))
 
 
 def plan_sessions(found: CalendarSessions, day: DayTemplate) -> Sessions:
     """The trading sessions that go with `plan_days`. An extended one lasts through the night."""
     sessions: list[SessionStep] = []
-    periods: list[Period] = []
+    periods: list[SessionOverride] = []
     for session in found.sessions:
         steps = list(_day_steps(found.calendar, session, day))
         regular_ns = steps[0].ts_ns
@@ -125,11 +125,11 @@ def plan_sessions(found: CalendarSessions, day: DayTemplate) -> Sessions:
                 wide_until_ns = max(wide_until_ns, period.end_ns or 0)  # saves an entry a day
         if day.wide_bands_ns:
             wide_from_ns = session.close_ns - day.wide_bands_ns
-            periods.append(Period(wide_from_ns, wide_until_ns, "band_percent", 200))
+            periods.append(SessionOverride(wide_from_ns, wide_until_ns, "band_percent", 200))
     return overlay(tuple(sessions), periods)
 
 
-def plan_always(found: CalendarSessions, *, zone: str, day_end: time) -> Plan:
+def plan_always(found: CalendarSessions, *, zone: str, day_end: time) -> SchedulePlan:
     """Trading round the clock: one step, and a day end at a local time of every day.
 
     Raises:
@@ -142,7 +142,7 @@ def plan_always(found: CalendarSessions, *, zone: str, day_end: time) -> Plan:
     start_ns = local_moment(days[0], time(), local)
     moments = [local_moment(day, day_end, local) for day in [*days, days[-1] + timedelta(days=1)]]
     ends = tuple(ns for ns in moments if ns > start_ns)
-    return Plan((ScheduleStep(start_ns, Phase.CONTINUOUS.value, 0),), ends)
+    return SchedulePlan((ScheduleStep(start_ns, Phase.CONTINUOUS.value, 0),), ends)
 
 
 def _day_steps(calendar: str, session: TradingSession, day: DayTemplate) -> Iterator[ScheduleStep]:

@@ -16,7 +16,7 @@ Sessions = tuple[SessionStep, ...]
 REGULAR = SessionStep()
 
 
-class Period(NamedTuple):
+class SessionOverride(NamedTuple):
     """An interval in which one field of the trading session has another value.
 
     The field is one of `SessionStep`. An `end_ns` of None means no end.
@@ -49,14 +49,18 @@ def would_change(old: Sessions, new: Sessions, now_ns: int) -> bool:
     return not keeps_present and session_at(old, now_ns) != session_at(new, now_ns)
 
 
-def no_cancel_period(call: ScheduleStep, length_ns: int, next_step_ns: int | None) -> Period:
+def no_cancel_period(
+    call: ScheduleStep, length_ns: int, next_step_ns: int | None
+) -> SessionOverride:
     """The last `length_ns` of a call, and the longest random end that it can have."""
     call_end_ns = call.ts_ns + call.call_ns
     end_ns = call_end_ns + RANDOM_END_MAX_NS
-    return Period(call_end_ns - length_ns, min(end_ns, next_step_ns or end_ns), "no_cancels", 1)
+    return SessionOverride(
+        call_end_ns - length_ns, min(end_ns, next_step_ns or end_ns), "no_cancels", 1
+    )
 
 
-def overlay(sessions: Sessions, periods: Sequence[Period]) -> Sessions:
+def overlay(sessions: Sessions, periods: Sequence[SessionOverride]) -> Sessions:
     """`sessions`, changed during the periods. Periods of one field must not overlap."""
     if not periods:
         return sessions

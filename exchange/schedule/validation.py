@@ -21,14 +21,14 @@ from exchange.model.market.trading_rules import MINUTE_NS, ScheduleStep
 from exchange.model.reject import TEXT, RejectReason
 from exchange.schedule.faults import ScheduleFault
 from exchange.schedule.moments import show_moment
-from exchange.schedule.templates import Plan
+from exchange.schedule.templates import SchedulePlan
 from exchange.schedule.timeline import Sessions, session_at
 
 RANDOM_END_NS = MINUTE_NS // 2
 
 
 def judge(
-    plan: Plan,
+    plan: SchedulePlan,
     *,
     now_ns: int = 0,
     random_end_max_ns: int = RANDOM_END_NS,
@@ -59,7 +59,7 @@ def judge(
     _judge_sessions(plan, sessions, zone)
 
 
-def _judge_sessions(plan: Plan, sessions: Sessions, zone: tzinfo) -> None:
+def _judge_sessions(plan: SchedulePlan, sessions: Sessions, zone: tzinfo) -> None:
     if fault := size_fault(len(plan.steps), len(sessions)):
         raise ScheduleFault("TOO_LONG", fault)
     verdict = refuse_sessions(sessions)
@@ -79,9 +79,9 @@ def _follows_extended(step: ScheduleStep, sessions: Sessions) -> bool:
     return bool(session_at(sessions, step.ts_ns - 1).is_extended)
 
 
-def still_to_come(plan: Plan, now_ns: int) -> Plan:
+def still_to_come(plan: SchedulePlan, now_ns: int) -> SchedulePlan:
     """Without what lies at or before `now_ns`."""
-    return Plan(
+    return SchedulePlan(
         tuple(step for step in plan.steps if step.ts_ns > now_ns),
         tuple(ns for ns in plan.day_ends_ns if ns > now_ns),
     )
@@ -112,7 +112,7 @@ def passed_over(
     return None if steps[0].phase in TRANSITIONS[phase] | TRANSITIONS[later] else steps[0]
 
 
-def _tell(detail: str, plan: Plan, zone: tzinfo) -> str:
+def _tell(detail: str, plan: SchedulePlan, zone: tzinfo) -> str:
     name, _, rest = detail.partition("[")
     number = int(rest.partition("]")[0])
     if name == "ends":

@@ -32,7 +32,7 @@ A follower that is catching up would otherwise outrun its subscribers.
 """
 
 
-class Applied(msgspec.Struct, frozen=True):
+class AppliedEntry(msgspec.Struct, frozen=True):
     """A log entry that is committed and applied to the engine, with its events."""
 
     draft: Draft
@@ -60,7 +60,7 @@ class Applier:
         engine: Engine,
         log: ReplicatedLog,
         lock: threading.Lock,
-        deliver: Callable[[list[Applied]], None],
+        deliver: Callable[[list[AppliedEntry]], None],
         engine_lock: AbstractContextManager[object] | None = None,
     ) -> None:
         self.applied_index = engine.applied_index
@@ -85,7 +85,7 @@ class Applier:
         """Time of the newest entry applied; only while nobody applies."""
         return self._engine.now_ns
 
-    def release(self, run: Sequence[Applied]) -> None:
+    def release(self, run: Sequence[AppliedEntry]) -> None:
         """Remove delivered entries from the backpressure counts."""
         if self._is_full():
             self._released.notify()
@@ -97,7 +97,7 @@ class Applier:
         self._waits = False
         self._released.notify_all()
 
-    def count(self, run: Sequence[Applied]) -> None:
+    def count(self, run: Sequence[AppliedEntry]) -> None:
         """Add applied entries to the backpressure counts."""
         self._undelivered += len(run)
         self._undelivered_bytes += _size(run)
@@ -131,12 +131,12 @@ class Applier:
             self._deliver(run)
         self.report(run)
 
-    def report(self, run: Sequence[Applied]) -> None:
+    def report(self, run: Sequence[AppliedEntry]) -> None:
         """Give the log the digests, which the nodes compare. Without the committer's lock."""
         for applied in run:
             self._log.applied(applied.draft.log_index, applied.events_digest)
 
-    def _feed(self, draft: Draft) -> Applied:
+    def _feed(self, draft: Draft) -> AppliedEntry:
         draft.times.committed = time.monotonic_ns()
         batch = EventBatch(self._engine.apply(draft.entry))
         draft.times.matched = time.monotonic_ns()
@@ -147,8 +147,8 @@ class Applier:
             log_index=draft.log_index,
             status=head.status,
         )
-        return Applied(draft, batch, self._engine.events_digest(), self._engine.rules_version)
+        return AppliedEntry(draft, batch, self._engine.events_digest(), self._engine.rules_version)
 
 
-def _size(run: Sequence[Applied]) -> int:
+def _size(run: Sequence[AppliedEntry]) -> int:
     return sum(len(applied.batch.raw) for applied in run)

@@ -26,13 +26,13 @@ from typing import NamedTuple, TypeVar
 from exchange.engine.port import Engine
 from exchange.errors import ExchangeError, NotServing
 from exchange.model.wire.codec import decode_entry_head
-from exchange.sequencer.applier import Applied, Applier
-from exchange.sequencer.granted import Granted, NativeSide
+from exchange.sequencer.applier import AppliedEntry, Applier
+from exchange.sequencer.granted import GrantSubmissions, NativeSide
 from exchange.sequencer.ports import PRIMARY, Clock, LogView, ReplicatedLog
 from exchange.sequencer.sequencer import Draft, Sequencer
 from exchange.sequencer.submission import Submission
-from exchange.sequencer.workers import Workers
-from exchange.sequencer.writer import Writer
+from exchange.sequencer.workers import WorkerPool
+from exchange.sequencer.writer import EntryWriter
 
 T = TypeVar("T")
 
@@ -61,7 +61,7 @@ NOBODY = 0
 """Owner of a free duty; no thread has this id."""
 
 
-class Handover(NamedTuple):
+class CommitterCallbacks(NamedTuple):
     """The committer's callbacks. They run on its threads and must not block.
 
     No callback runs concurrently with itself, and `deliver` is called in log order.
@@ -74,7 +74,7 @@ class Handover(NamedTuple):
         on_fault: what went wrong; called once. Nothing follows but what was being applied.
     """
 
-    deliver: Callable[[list[Applied]], None]
+    deliver: Callable[[list[AppliedEntry]], None]
     abandon: Callable[[list[Submission], ExchangeError], None]
     follow: Callable[[LogView], None]
     on_fault: Callable[[BaseException], None]
@@ -96,7 +96,7 @@ class Committer:
         log: ReplicatedLog,
         engine: Engine,
         clock: Clock,
-        to: Handover,
+        to: CommitterCallbacks,
         first_of_epoch: Callable[[int], Submission] | None = None,
         native: NativeSide | None = None,
     ) -> None:
@@ -104,14 +104,14 @@ class Committer:
         self._log = log
         self._to = to
         self._lock = lock = threading.Lock()
-        self._workers = Workers("committer", WORKERS, self._work, lock)
+        self._workers = WorkerPool("committer", WORKERS, self._work, lock)
         self._applier = Applier(engine, log, lock, to.deliver, native.market if native else None)
-        self._writer = Writer(
+        self._writer = EntryWriter(
             sequencer, log, clock, lock, abandon=to.abandon, first_of_epoch=first_of_epoch
         )
         self._writing = self._applying = NOBODY  # identity of the thread that has the duty
         self._native, self._clock = native, clock
-        self._granted: Granted | None = None
+        self._granted: GrantSubmissions | None = None
         self._python_until_s, self._python_because = 0.0, ""
         self._is_open = True
         self._has_failed = False
@@ -147,13 +147,13 @@ class Committer:
         own = self._python_because if time.monotonic() < self._python_until_s else ""
         return self._native.closed_gate or self._log.why_no_grant or own
 
-    def count(self, run: Sequence[Applied]) -> None:
+    def count(self, run: Sequence[AppliedEntry]) -> None:
         """Take note of entries from the native loop's ring; `release` follows. Thread-safe."""
         with self._lock:
             self._applier.count(run)
         self._applier.report(run)
 
-    def release(self, *run: Applied) -> None:
+    def release(self, *run: AppliedEntry) -> None:
         """Free the queue capacity of delivered entries. Thread-safe."""
         with self._lock:
             for applied in run:
@@ -241,7 +241,7 @@ class Committer:
             if run is None:
                 self._stay_in_python("the log is busy", RETRY_S)
                 return
-            self._granted = granted = Granted(loop, self._clock)
+            self._granted = granted = GrantSubmissions(loop, self._clock)
             granted.hand(sequencer.take_waiting())
             native.begun(granted)
             if why := self.why_no_grant():

@@ -21,7 +21,7 @@ SEARCH_BYTES_MAX = 1 << 20
 """Cancels times the member's held bytes. Beyond it they wait in line instead of being checked."""
 
 
-class Fairness(msgspec.Struct, frozen=True):
+class SpeedBumpSettings(msgspec.Struct, frozen=True):
     """A market's speed bump and randomised batch window for orders; 0 = off."""
 
     speed_bump_us: int = 0
@@ -36,7 +36,7 @@ class DelayLine:
     """
 
     def __init__(self) -> None:
-        self.settings = Fairness()
+        self.settings = SpeedBumpSettings()
         self._chance = random.SystemRandom()
         self._batches: deque[tuple[int, dict[int, list[Submission]]]] = deque()
         self._window_ends_ns = 0

@@ -25,7 +25,7 @@ UNTIMED = StageTimes()
 """Of entries with the loop's own sessions alone, whose latencies it measures itself."""
 
 
-class Granted:
+class GrantSubmissions:
     """Tracks the submissions that Python has handed to the native loop during one grant.
 
     A grant is a period in which the native loop writes and applies the log.
@@ -89,10 +89,10 @@ class NativeSide(Protocol):
     def new_loop(self) -> Loop:
         """The driver of the next grant. Raises OSError."""
 
-    def begun(self, granted: Granted) -> None:
+    def begun(self, granted: GrantSubmissions) -> None:
         """Its ring has the entries that follow those delivered so far."""
 
-    def ended(self, granted: Granted) -> None:
+    def ended(self, granted: GrantSubmissions) -> None:
         """Its ring has the last ones before those that the committer delivers next."""
 
     def stand_in(self, origins: bytes) -> Submission:

@@ -29,7 +29,7 @@ CANCEL_SHARE = 4
 """Cancels are admitted until an owner holds this multiple of the free queue capacity."""
 
 
-class Bounds(NamedTuple):
+class QueueLimits(NamedTuple):
     """The sequencer's limits on the size of a log entry and on its queue of commands.
 
     `Sequencer.admit` enforces them.
@@ -74,7 +74,7 @@ class Draft(msgspec.Struct, frozen=True):
     times: StageTimes = msgspec.field(default_factory=StageTimes)
 
 
-class _Share:
+class _QueueShare:
     """The commands and bytes that one member has pending in the sequencer's queue."""
 
     __slots__ = ("bytes", "commands")
@@ -84,7 +84,7 @@ class _Share:
         self.bytes = 0
 
 
-_NO_SHARE = _Share()
+_NO_SHARE = _QueueShare()
 
 
 class Sequencer:
@@ -98,7 +98,9 @@ class Sequencer:
         epoch: leadership under which entries are written.
     """
 
-    def __init__(self, *, next_index: int, last_ts_ns: int, epoch: int, bounds: Bounds) -> None:
+    def __init__(
+        self, *, next_index: int, last_ts_ns: int, epoch: int, bounds: QueueLimits
+    ) -> None:
         if bounds.entry_commands > ENTRY_COMMANDS_MAX or bounds.entry_bytes > ENTRY_BYTES_MAX:
             raise ValueError(f"entry bounds above {ENTRY_COMMANDS_MAX} or {ENTRY_BYTES_MAX} bytes")
         self._next_index = next_index
@@ -107,7 +109,7 @@ class Sequencer:
         self._bounds = bounds
         self._waiting: deque[Submission] = deque()
         self.delays = DelayLine()
-        self._shares: dict[int, _Share] = {}
+        self._shares: dict[int, _QueueShare] = {}
         self.pending_commands = 0
         self.pending_bytes = 0
 
@@ -202,7 +204,7 @@ class Sequencer:
         if submission.owner:
             share = self._shares.get(submission.owner)
             if share is None:
-                share = self._shares[submission.owner] = _Share()
+                share = self._shares[submission.owner] = _QueueShare()
             share.commands += submission.command_count
             share.bytes += size
         if not self.delays.hold(submission):

@@ -13,7 +13,7 @@ import threading
 from collections.abc import Callable
 
 
-class Workers:
+class WorkerPool:
     """The committer's pool of worker threads, which all run `work` until it returns."""
 
     def __init__(

@@ -25,7 +25,7 @@ WINDOW_BYTES = 16 << 20
 """Limits on entries in flight; drafting waits when either is reached."""
 
 
-class Writer:
+class EntryWriter:
     """Drafts and appends the primary's log entries, and tracks them until they commit.
 
     Args:

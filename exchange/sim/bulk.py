@@ -19,9 +19,9 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import OrdType
 from exchange.model.event import Trade
 from exchange.model.orders.terms import ChangedTerms
-from exchange.sim.columns import NO_ID, Action, Integers, Table
-from exchange.sim.directory import Directory
-from exchange.sim.log import Log
+from exchange.sim.columns import NO_ID, CommandTable, Integers, RowAction
+from exchange.sim.directory import SimDirectory
+from exchange.sim.log import EngineDriver
 from exchange.sim.results import REASONS, SIDE_NAMES, outcome_of
 
 ENTRY_ROWS = 256
@@ -45,7 +45,7 @@ class BulkResult:
     order_ids: Integers
     reason_codes: NDArray[np.uint16]
     _trades: bytearray = field(repr=False)
-    _directory: Directory = field(repr=False)
+    _directory: SimDirectory = field(repr=False)
 
     @cached_property
     def reasons(self) -> NDArray[Any]:
@@ -88,9 +88,9 @@ class BulkResult:
         )
 
 
-def submit_many(log: Log, given: Any, named: Mapping[str, Any]) -> BulkResult:
+def submit_many(log: EngineDriver, given: Any, named: Mapping[str, Any]) -> BulkResult:
     """Check every row, then apply all in order."""
-    table = Table(given, named)
+    table = CommandTable(given, named)
     times = table.times(log.now_ns)
     columns = table.commands(log)
     order_ids, reasons = np.zeros(table.size, np.int64), np.zeros(table.size, np.uint16)
@@ -124,12 +124,12 @@ def _command(row: tuple[int, ...], texts: list[str]) -> c.Command:
         row
     )
     name, orig = (str(n) if n > NO_ID else "" if n == NO_ID else texts[NO_ID - 1 - n] for n in ids)
-    if action == Action.NEW:
+    if action == RowAction.NEW:
         kind = OrdType.LIMIT if price else OrdType.MARKET
         return c.NewOrder(
             member, account, instrument, side, kind, tif, stp, flags | scaled, qty, price, 0, name
         )
-    if action == Action.CANCEL:
+    if action == RowAction.CANCEL:
         return c.CancelOrder(member, order, name, orig)
     plain = c.ReplaceOrder(member, order, qty, price, name, orig)
     return c.ReplaceOrderWithTerms(plain, ChangedTerms(price_scaled=1)) if scaled else plain

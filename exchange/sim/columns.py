@@ -14,7 +14,7 @@ from exchange.model.enums import StpMode
 from exchange.sim import arguments as a
 from exchange.sim import native
 from exchange.sim.directory import Listing, checked_name
-from exchange.sim.log import Log
+from exchange.sim.log import EngineDriver
 
 Integers = NDArray[np.int64]
 NAMES = (
@@ -24,7 +24,7 @@ NAMES = (
 NO_ID = -1
 
 
-class Action(IntEnum):
+class RowAction(IntEnum):
     """The command in a row of bulk input: new, cancel or replace, numbered as `CommandKind`."""
 
     NEW = 1
@@ -32,7 +32,7 @@ class Action(IntEnum):
     REPLACE = 3
 
 
-class Column(NamedTuple):
+class EncodedColumn(NamedTuple):
     """A dictionary-encoded column of bulk input.
 
     Row n is `values[codes[n]]`, or `values[n]` without codes.
@@ -46,7 +46,7 @@ class Column(NamedTuple):
         return self.values if self.codes is None else self.values[self.codes]
 
 
-class Table:
+class CommandTable:
     """A caller's table of commands for a simulated market, converted to integer columns.
 
     A scalar stands for a whole column; None, NaN and "" are missing.
@@ -75,11 +75,11 @@ class Table:
         _refuse(early, f"ts_ns: must not decrease or lie before the market's time, {now_ns}")
         return times
 
-    def commands(self, log: Log) -> list[Column]:
+    def commands(self, log: EngineDriver) -> list[EncodedColumn]:
         """The columns in the order of the native rows.hpp. Creates members once all is valid."""
-        action = self._coded("action", partial(a.word, "action", Action), Action.NEW)
+        action = self._coded("action", partial(a.word, "action", RowAction), RowAction.NEW)
         kinds = action.values.astype(np.int8)[action.codes]
-        is_new, is_priced = kinds == Action.NEW.value, kinds != Action.CANCEL.value
+        is_new, is_priced = kinds == RowAction.NEW.value, kinds != RowAction.CANCEL.value
         listings, symbols = self._convert("symbol", log.directory.listing, None, is_priced)
         found: list[Listing] = [one for one in listings if one]
         columns = [
@@ -115,7 +115,9 @@ class Table:
         self.texts.append(a.client_id(name, value))
         return NO_ID - len(self.texts)
 
-    def _amounts(self, name: str, listings: list[Listing], ids: Column, used: Any) -> Column:
+    def _amounts(
+        self, name: str, listings: list[Listing], ids: EncodedColumn, used: Any
+    ) -> EncodedColumn:
         scales = {id(one.units): one.units for one in listings}.values()
         if len(scales) == 1:
             return self._coded(name, getattr(listings[0].units, name), 0, used)
@@ -124,19 +126,19 @@ class Table:
             alike = [one.instrument_id for one in listings if one.units is units]
             rows = used & np.isin(ids.values, alike)[ids.codes]
             values[rows] = self._coded(name, getattr(units, name), 0, rows).expanded()[rows]
-        return Column(values)
+        return EncodedColumn(values)
 
-    def _integers(self, name: str, convert: Callable[[Any], int], default: int) -> Column:
+    def _integers(self, name: str, convert: Callable[[Any], int], default: int) -> EncodedColumn:
         column = self._given.get(name)
         if isinstance(column, np.ndarray) and column.dtype.kind in "iu":
             values = np.broadcast_to(column.astype(np.int64, copy=False), self.size)
             _refuse(values < 0, f"{name}: must be from 0 to 2**63 - 1")
-            return Column(values)
+            return EncodedColumn(values)
         return self._coded(name, convert, default)
 
     def _coded(
         self, name: str, convert: Callable[[Any], int], default: int | None, used: Any = None
-    ) -> Column:
+    ) -> EncodedColumn:
         return _column(*self._convert(name, convert, default, used))
 
     def _convert(
@@ -162,8 +164,8 @@ class Table:
         return values, codes
 
 
-def _column(values: list[int], codes: Any) -> Column:
-    return Column(np.array(values, np.int64), codes)
+def _column(values: list[int], codes: Any) -> EncodedColumn:
+    return EncodedColumn(np.array(values, np.int64), codes)
 
 
 def _refuse(rows: Any, message: str) -> None:

@@ -20,25 +20,25 @@ from exchange.model.market.instrument import (
 from exchange.model.money.risk import DISPLAY_DECIMALS, AccountFlag, AccountLimits, AccountType
 from exchange.model.notation.decimals import decimal_places
 from exchange.model.notation.price_scale import PriceScale
-from exchange.model.orders.term_table import NAMED_TERMS, TERMS, Term, Unit
+from exchange.model.orders.term_table import NAMED_TERMS, TERMS, Term, TermUnit
 from exchange.model.orders.terms import ChangedTerms, OrderTerms
 from exchange.model.units import QTY_DECIMALS_MAX
 from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.sim import arguments as a
-from exchange.sim.directory import Listing, Units
+from exchange.sim.directory import Listing, UnitConverters
 
-Convert = Callable[[str, Any, Units], Any]
+Convert = Callable[[str, Any, UnitConverters], Any]
 
 
-def _price(name: str, value: Any, units: Units) -> int:
+def _price(name: str, value: Any, units: UnitConverters) -> int:
     return a.positive(name, units.scale, value)
 
 
-def _step(name: str, value: Any, units: Units) -> int:
+def _step(name: str, value: Any, units: UnitConverters) -> int:
     return a.scaled(name, value, units.scale.decimals)
 
 
-def _qty(name: str, value: Any, units: Units) -> int:
+def _qty(name: str, value: Any, units: UnitConverters) -> int:
     return a.unsigned(name, value, decimals=units.qty_decimals)
 
 
@@ -51,18 +51,18 @@ def _unsigned(bits: int) -> Convert:
 
 
 def _term(term: Term) -> Convert:
-    by_unit: dict[Unit, Convert] = {
-        Unit.PRICE: _price,
-        Unit.OFFSET: _step,
-        Unit.TRAIL: _step,
-        Unit.QUANTITY: _qty,
-        Unit.CASH: lambda name, value, _: a.money(name, value),
-        Unit.COUNT: _unsigned(32),
-        Unit.CHOICE: _word(term.choices),
-        Unit.ID: lambda name, value, _: a.client_id(name, value),
+    by_unit: dict[TermUnit, Convert] = {
+        TermUnit.PRICE: _price,
+        TermUnit.OFFSET: _step,
+        TermUnit.TRAIL: _step,
+        TermUnit.QUANTITY: _qty,
+        TermUnit.CASH: lambda name, value, _: a.money(name, value),
+        TermUnit.COUNT: _unsigned(32),
+        TermUnit.CHOICE: _word(term.choices),
+        TermUnit.ID: lambda name, value, _: a.client_id(name, value),
     }
 
-    def convert(name: str, value: Any, units: Units) -> Any:
+    def convert(name: str, value: Any, units: UnitConverters) -> Any:
         found = by_unit[term.unit](name, value, units)
         if term.maximum and found > term.maximum:
             maximum = term.shown(term.maximum, units.scale, units.qty_decimals)
@@ -110,7 +110,9 @@ _INSTRUMENT: dict[str, Convert] = {
 }
 
 
-def _converted(given: Mapping[str, Any], table: dict[str, Convert], units: Units) -> dict[str, Any]:
+def _converted(
+    given: Mapping[str, Any], table: dict[str, Convert], units: UnitConverters
+) -> dict[str, Any]:
     a.check_names("argument", given, table)
     if given.get("trail") and given.get("trail_bp"):
         raise ValueError("trail_bp: give either trail or trail_bp")
@@ -158,7 +160,9 @@ def _implied_type(terms: Mapping[str, Any], *, has_price: bool) -> OrdType:
     return OrdType.LIMIT if has_price else OrdType.MARKET
 
 
-def changed_terms(units: Units, given: Mapping[str, Any], current: OrderTerms) -> ChangedTerms:
+def changed_terms(
+    units: UnitConverters, given: Mapping[str, Any], current: OrderTerms
+) -> ChangedTerms:
     """The terms that a replace changes."""
     terms = _converted(given, _REPLACE, units)
     terms["ord_type"], terms["expire_ts_ns"] = terms.pop("order_type", 0), terms.pop("expire_ns", 0)
@@ -168,7 +172,7 @@ def changed_terms(units: Units, given: Mapping[str, Any], current: OrderTerms) -
         raise ValueError(f"{other}: a replace cannot switch between trail and trail_bp")
     if "trail_bp" in terms:
         terms["trail"] = terms.pop("trail_bp")
-    offsets = (t.name for t in NAMED_TERMS if t.unit is Unit.OFFSET and t.name in terms)
+    offsets = (t.name for t in NAMED_TERMS if t.unit is TermUnit.OFFSET and t.name in terms)
     terms |= {f"{name}_given": 1 for name in offsets}
     return ChangedTerms(**terms, price_scaled=int(bool(units.order_flags)))
 
@@ -187,7 +191,7 @@ def scales(tick: a.Number, lot: a.Number, fields: dict[str, Any]) -> tuple[Price
     return scale, a.unsigned("qty_decimals", decimals, 4)
 
 
-def option_terms(underlying_id: int, units: Units, fields: dict[str, Any]) -> OptionTerms:
+def option_terms(underlying_id: int, units: UnitConverters, fields: dict[str, Any]) -> OptionTerms:
     """The terms of a new option; takes their keys out of `fields`."""
     for name in ("strike", "option_type"):
         if name not in fields:
@@ -201,7 +205,7 @@ def option_terms(underlying_id: int, units: Units, fields: dict[str, Any]) -> Op
 
 
 def instrument(
-    symbol: str, tick: a.Number, lot: a.Number, units: Units, given: Mapping[str, Any]
+    symbol: str, tick: a.Number, lot: a.Number, units: UnitConverters, given: Mapping[str, Any]
 ) -> Instrument:
     """A valid instrument."""
     lot_size = a.positive("lot", PriceScale(units.qty_decimals), lot)

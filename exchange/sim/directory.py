@@ -13,7 +13,7 @@ from exchange.model.notation.spelling import suggestion
 from exchange.sim.arguments import Memo, positive
 
 
-class Units(NamedTuple):
+class UnitConverters(NamedTuple):
     """Converters between displayed and engine units, for the instruments of one scale.
 
     Native code reads them by position.
@@ -33,14 +33,14 @@ class Listing(NamedTuple):
 
     instrument_id: int
     symbol: str
-    units: Units
+    units: UnitConverters
 
 
 @lru_cache(maxsize=64)
-def units_of(scale: PriceScale, qty_decimals: int) -> Units:
+def units_of(scale: PriceScale, qty_decimals: int) -> UnitConverters:
     """The conversions for a price scale and a quantity precision."""
     lots = PriceScale(qty_decimals)
-    return Units(
+    return UnitConverters(
         Memo(partial(positive, "price", scale)),
         Memo(partial(positive, "qty", lots)),
         Memo(lambda units: scale.decimal(units) if units else None),
@@ -58,7 +58,7 @@ def checked_name(argument: str, name: object) -> str:
     return str(name)
 
 
-class Directory:
+class SimDirectory:
     """A simulated market's members, accounts and instruments, by name and by id.
 
     Attributes:

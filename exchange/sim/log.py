@@ -29,14 +29,14 @@ from exchange.model.wire.codec import (
 from exchange.model.wire.records import COMMAND_KIND
 from exchange.sim import native
 from exchange.sim.arguments import FLAGS, SIDES, TIFS
-from exchange.sim.directory import Directory
+from exchange.sim.directory import SimDirectory
 from exchange.sim.results import REASONS, SIDE_NAMES, Result, Trade, fee_of, read_result
 
 OPERATOR = "simulation"
 _REFERENCE_DATA = event_scan.kinds_of(MemberChanged, AccountChanged, InstrumentChanged)
 
 
-class Log:
+class EngineDriver:
     """Writes a simulated market's commands as log entries to its engine, and keeps its clock.
 
     `submit`, `cancel` and `replace` are native shortcuts. They return None, having done nothing,
@@ -45,7 +45,7 @@ class Log:
 
     def __init__(self, engine: Engine, *, record: bool) -> None:
         self.engine = engine
-        self.directory = names = Directory(engine)
+        self.directory = names = SimDirectory(engine)
         self.recorded: list[bytes] | None = [] if record else None
         self._position = array("Q", (engine.applied_index, engine.now_ns))
         self.submit: Callable[..., Result | None] = lambda *_: None

@@ -26,7 +26,7 @@ from exchange.sim import commands, native
 from exchange.sim.directory import units_of
 from exchange.sim.edition import edition_of, opening_commands, select_rules
 from exchange.sim.generated import AllTerms, Changeable
-from exchange.sim.log import OPERATOR, Log
+from exchange.sim.log import OPERATOR, EngineDriver
 from exchange.sim.perpetuals import Perpetuals
 from exchange.sim.results import CASH, Book, Level, Order, Quantity, QueuedOrder, Result, order_of
 from exchange.sim.risk import RiskControls
@@ -82,7 +82,7 @@ class Market(RiskControls, Perpetuals):
         self._log.append(opening_commands(new_engine, edition))
 
     def _attach(self, engine: Engine, *, record: bool) -> None:
-        self._log = Log(engine, record=record)
+        self._log = EngineDriver(engine, record=record)
         self._context = self._log.context  # read by the native shortcuts
 
     # Orders

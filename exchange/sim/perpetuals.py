@@ -14,7 +14,7 @@ from exchange.model.money.funding_defaults import scale_defaults
 from exchange.model.notation.decimals import decimal_of
 from exchange.sim import arguments as a
 from exchange.sim.edition import edition_of
-from exchange.sim.log import OPERATOR, Log
+from exchange.sim.log import OPERATOR, EngineDriver
 from exchange.sim.results import CASH, Quantity, Result
 
 _TERMS = {
@@ -66,7 +66,7 @@ class PerpetualPosition(NamedTuple):
 class Perpetuals:
     """The methods of `Market` for perpetual futures. A refused command raises ValueError."""
 
-    _log: Log
+    _log: EngineDriver
 
     def set_perpetual(self, symbol: str, *, fund: str = "", **terms: Any) -> Result:
         """Make a future a perpetual, or change the named fields of its `PerpetualTerms`.

@@ -19,7 +19,7 @@ from exchange.model.units import CASH_DECIMALS
 from exchange.model.wire.codec import COMMAND_NO_TIMER, event_at
 from exchange.model.wire.records import EVENTS
 from exchange.sim import native
-from exchange.sim.directory import Directory
+from exchange.sim.directory import SimDirectory
 
 Quantity = int | Decimal
 Row = TypeVar("Row")
@@ -96,7 +96,7 @@ class Result(msgspec.Struct, frozen=True, gc=False, eq=False):
     reason: str
     trades: list[Trade]
     _encoded: bytes | tuple[bytes, ...]
-    _directory: Directory
+    _directory: SimDirectory
 
     def __repr__(self) -> str:
         return f"Result(order_id={self.order_id}, reason={self.reason!r}, trades={self.trades})"
@@ -146,7 +146,7 @@ class Result(msgspec.Struct, frozen=True, gc=False, eq=False):
         return next((order for order in self.orders if order.order_id == self.order_id), None)
 
 
-def order_of(directory: Directory, state: e.OrderState) -> Order:
+def order_of(directory: SimDirectory, state: e.OrderState) -> Order:
     """An order in displayed units."""
     _, symbol, units = directory.by_id[state.instrument_id]
     return Order(
@@ -180,7 +180,7 @@ def outcome_of(event: e.Event) -> tuple[int, int]:
     return 0, event.reason if isinstance(event, e.Rejected | e.AdminRejected) else 0
 
 
-def read_result(directory: Directory, raw: tuple[bytes, ...]) -> Result:
+def read_result(directory: SimDirectory, raw: tuple[bytes, ...]) -> Result:
     """The result of some event batches; native/auxiliary/sim/results.hpp does the same."""
     outcomes, trades = [], []
     for batch in map(EventBatch, raw):
@@ -194,7 +194,7 @@ def read_result(directory: Directory, raw: tuple[bytes, ...]) -> Result:
     return Result(outcomes[0][0] if outcomes else 0, REASONS[reason], trades, raw, directory)
 
 
-def _trade_of(directory: Directory, event: e.Trade, ts_ns: int) -> Trade:
+def _trade_of(directory: SimDirectory, event: e.Trade, ts_ns: int) -> Trade:
     _, symbol, units = directory.by_id[event.instrument_id]
     return Trade(
         event.trade_id,

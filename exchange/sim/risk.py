@@ -22,7 +22,7 @@ from exchange.model.money.transfer import Obligation, SetObligations
 from exchange.model.money.valuation import SetPriceProtection
 from exchange.scenario import lifecycle
 from exchange.sim import arguments as a
-from exchange.sim.log import OPERATOR, Log
+from exchange.sim.log import OPERATOR, EngineDriver
 from exchange.sim.results import CASH, Result
 
 
@@ -32,7 +32,7 @@ class RiskControls:
     A command that the rules refuse raises ValueError.
     """
 
-    _log: Log
+    _log: EngineDriver
 
     def set_margin(self, symbol: str, **terms: Any) -> Result:
         """Replace an instrument's margin terms with these fields of `MarginTerms`.

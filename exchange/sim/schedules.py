@@ -13,7 +13,7 @@ from exchange.model.command import Command
 from exchange.model.market.auction_command import SetDayEnds, SetSchedule
 from exchange.model.market.trading_rules import DayEnd
 from exchange.model.versions.rules_version import RULES_12
-from exchange.schedule.document import FORMAT, Document
+from exchange.schedule.document import FORMAT, ScheduleFile
 from exchange.schedule.faults import ScheduleFault
 from exchange.schedule.timeline import present_and_future
 from exchange.schedule.validation import judge, still_to_come
@@ -30,9 +30,9 @@ def schedule_commands(
     """The commands that set what is still to come of it. Raises ValueError."""
     try:
         if isinstance(schedule, Mapping):
-            document = convert({"format": FORMAT, **schedule}, Document)
+            document = convert({"format": FORMAT, **schedule}, ScheduleFile)
         else:
-            document = load(Path(schedule), Document)
+            document = load(Path(schedule), ScheduleFile)
         symbol, kind = document.scope()
         plan, sessions = document.plan_with_sessions(now_ns, edition_of(engine))
         plan, sessions = still_to_come(plan, now_ns), present_and_future(sessions, now_ns)

@@ -34,7 +34,7 @@ class RecordedTape(Tape):
             super()._extend([(number, bar) for bar in bars[at : at + BATCH]], SECOND, MINUTE, HOUR)
 
 
-class Candles:
+class CandleBuilder:
     """Builds a test venue's candles from one instrument's recorded trades and bars.
 
     Until a bar ends, only its open is known.

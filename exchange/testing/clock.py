@@ -17,7 +17,7 @@ from weakref import WeakSet
 
 from exchange.model.units import DAY_NS, NS_PER_MS, NS_PER_S
 from exchange.protocols.fix import acceptor, session
-from exchange.protocols.fix.codec import Message, timestamp_ns
+from exchange.protocols.fix.codec import FixMessage, timestamp_ns
 from exchange.schedule.faults import TimeFault
 from exchange.schedule.moments import is_date, parse_bound, parse_moment
 from exchange.sequencer.clock import SystemClock
@@ -53,7 +53,7 @@ def moment_ns(name: str, given: object) -> int:
     return ns
 
 
-class Clock(SystemClock):
+class VenueClock(SystemClock):
     """A test venue's settable clock. It runs at an offset from the machine's, or stands still.
 
     Attributes:
@@ -65,7 +65,7 @@ class Clock(SystemClock):
     def __init__(self) -> None:
         super().__init__(_MACHINE.time_ns)
         self.is_shared = False
-        self._fix_followers: WeakSet[session.Session] = WeakSet()
+        self._fix_followers: WeakSet[session.FixSession] = WeakSet()
         self.restart()
 
     def restart(self, start_ns: int = 0, *, is_running: bool = True) -> None:
@@ -183,27 +183,27 @@ class Clock(SystemClock):
 
     def _fix_hooks(self) -> list[Hook]:
         """A session's timers run in real time. Its SendingTime follows the client's clock."""
-        check, receive = session.check_sending_time, session.Session.receive
-        stamp = session.Session._timestamp  # noqa: SLF001
+        check, receive = session.check_sending_time, session.FixSession.receive
+        stamp = session.FixSession._timestamp  # noqa: SLF001
 
-        def follows(message: Message) -> bool:
+        def follows(message: FixMessage) -> bool:
             sent_ns = timestamp_ns(message.get(52, "")) or 0
             is_nearer = abs(sent_ns - self.now_ns()) < abs(sent_ns - _MACHINE.time_ns())
             return self.is_shared and is_nearer
 
-        def check_sending_time(message: Message, now: float) -> None:
+        def check_sending_time(message: FixMessage, now: float) -> None:
             check(message, self.now_ns() / NS_PER_S if follows(message) else now)
 
-        def noting(own: session.Session, message: Message) -> None:
+        def noting(own: session.FixSession, message: FixMessage) -> None:
             if self.is_shared:
                 (self._fix_followers.add if follows(message) else self._fix_followers.discard)(own)
             receive(own, message)
 
-        def timestamp(own: session.Session, now: float) -> str:
+        def timestamp(own: session.FixSession, now: float) -> str:
             return stamp(own, self.now_ns() / NS_PER_S if own in self._fix_followers else now)
 
         return [
             *((x, "check_sending_time", check_sending_time) for x in (session, acceptor)),
-            (session.Session, "receive", noting),
-            (session.Session, "_timestamp", timestamp),
+            (session.FixSession, "receive", noting),
+            (session.FixSession, "_timestamp", timestamp),
         ]

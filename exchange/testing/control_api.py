@@ -22,10 +22,10 @@ from exchange.errors import OperatorFault
 from exchange.files import documents
 from exchange.sim.arguments import check_names
 from exchange.tcp_relay import LOOPBACK
-from exchange.testing.controls import CHANGES, NAMES, Controls
-from exchange.testing.faults import Faults
-from exchange.testing.local_site import Site
-from exchange.testing.relay import Relay
+from exchange.testing.controls import CHANGES, NAMES, VenueControls
+from exchange.testing.faults import InjectedFaults
+from exchange.testing.in_process_venue import InProcessVenue
+from exchange.testing.relay import VenueRelay
 
 log = logging.getLogger("lockstep.testing")
 
@@ -39,10 +39,10 @@ async def serving(setup: dict[str, Any]) -> AsyncIterator[dict[str, Any]]:
     """Run a test venue, and yield its description and control URL. ValueError for a bad setup."""
     async with AsyncExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="lockstep-venue-"))
-        faults = Faults()
+        faults = InjectedFaults()
         stack.enter_context(faults.hooked())
-        relays = {protocol: Relay(protocol, faults) for protocol in ("http", "fix", "grpc")}
-        controls = Controls(Site(Path(folder)), faults, relays)
+        relays = {protocol: VenueRelay(protocol, faults) for protocol in ("http", "fix", "grpc")}
+        controls = VenueControls(InProcessVenue(Path(folder)), faults, relays)
         stack.push_async_callback(controls.stop)
         for relay in relays.values():
             stack.callback((await relay.listen()).close)
@@ -82,7 +82,9 @@ async def _hold_turn(turn: asyncio.Lock, request: web.Request) -> web.StreamResp
     return response
 
 
-async def _control(controls: Controls, faults: Faults, name: str, given: dict[str, Any]) -> Any:
+async def _control(
+    controls: VenueControls, faults: InjectedFaults, name: str, given: dict[str, Any]
+) -> Any:
     if name in _UNLOCKED:
         return await _call(controls, name, given)
     async with controls.lock:
@@ -95,7 +97,7 @@ async def _control(controls: Controls, faults: Faults, name: str, given: dict[st
         return answer
 
 
-async def _call(controls: Controls, name: str, given: dict[str, Any]) -> Any:
+async def _call(controls: VenueControls, name: str, given: dict[str, Any]) -> Any:
     check_names("control", [name], NAMES)
     try:
         if name != "set_up":
@@ -107,7 +109,7 @@ async def _call(controls: Controls, name: str, given: dict[str, Any]) -> Any:
 
 @cache
 def _arguments(name: str) -> type[msgspec.Struct]:
-    _, *own = inspect.signature(getattr(Controls, name), eval_str=True).parameters.values()
+    _, *own = inspect.signature(getattr(VenueControls, name), eval_str=True).parameters.values()
     fields = [
         (x.name, x.annotation, msgspec.NODEFAULT if x.default is x.empty else x.default)
         for x in own

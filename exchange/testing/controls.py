@@ -31,11 +31,11 @@ from exchange.services.web.binance import intervals
 from exchange.sim import arguments as a
 from exchange.sim.results import SIDE_NAMES
 from exchange.testing.clock import EARLIEST_NS, LATEST_NS, moment_ns
-from exchange.testing.faults import Faults, OrderFault
-from exchange.testing.follower import Follower
-from exchange.testing.local_site import Site, issuing_again
-from exchange.testing.market import FUNDING_NS, Market
-from exchange.testing.relay import Relay
+from exchange.testing.clock_follower import ClockFollower
+from exchange.testing.faults import InjectedFaults, OrderFault
+from exchange.testing.in_process_venue import InProcessVenue, issuing_again
+from exchange.testing.market import FUNDING_NS, MarketDriver
+from exchange.testing.relay import VenueRelay
 from exchange.testing.route_faults import RouteFault
 from exchange.testing.venue_setup import Setup, is_named
 
@@ -58,7 +58,7 @@ NAMES = (
 )
 
 
-class Controls:
+class VenueControls:
     """The server side of a test venue's controls, which set its market, clock and faults.
 
     A bad argument raises ValueError, OperatorFault or ClientError.
@@ -68,7 +68,9 @@ class Controls:
         is_changed: one of CHANGES has been called since the reset.
     """
 
-    def __init__(self, site: Site, faults: Faults, relays: dict[str, Relay]) -> None:
+    def __init__(
+        self, site: InProcessVenue, faults: InjectedFaults, relays: dict[str, VenueRelay]
+    ) -> None:
         self._site, self._faults, self._relays = site, faults, relays
         self._clock = site.clock = faults.clock
         self.lock, self.is_changed = asyncio.Lock(), False
@@ -76,7 +78,7 @@ class Controls:
         self._recordings: list[Recording] = []
         self._start_ns = self._own_start_ns = 0  # of the copy, and as the setup gave it
         self._first_edition: str | None = None  # the default of later setups
-        self._follower: Follower | None = None
+        self._follower: ClockFollower | None = None
         self._follower_numbers = count_from(1)
         faults.before_request, faults.before_order = self._before_request, self._before_order
         faults.check_candles = self._check_candles
@@ -155,7 +157,7 @@ class Controls:
         self._restart_clock(self._edition, self._first_ns, is_running=False)
         self._faults.times_out_changes = bool(default_of(self._edition, "test_cancels_time_out"))
         await self._site.start_node(from_copy=True)
-        self._market = Market(self._site, self._contracts, self._recordings)
+        self._market = MarketDriver(self._site, self._contracts, self._recordings)
         addresses = await self._site.start_services()
         try:
             await self._market.begin()
@@ -291,7 +293,7 @@ class Controls:
             self._follower = None
         await self.set_time(time)
         self._clock.followed_ns = moment_ns("time", time)
-        self._follower = Follower(next(self._follower_numbers), self.lock, self._follow)
+        self._follower = ClockFollower(next(self._follower_numbers), self.lock, self._follow)
         return self._follower.number
 
     async def reading(self, number: int, ns: int) -> bool:

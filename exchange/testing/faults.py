@@ -26,9 +26,9 @@ from exchange.services.web import app
 from exchange.services.web.binance.errors import NO_PRICE, binance_error
 from exchange.services.web.market.order_entry import REJECT_STATUSES, OrderEntry, Rejection
 from exchange.services.web.problems import Problem, problem_of
-from exchange.services.web.streaming.peer import Peer
-from exchange.testing.clock import Clock, Hook
-from exchange.testing.route_faults import Route, RouteFault, call_in
+from exchange.services.web.streaming.peer import WebSocketPeer
+from exchange.testing.clock import Hook, VenueClock
+from exchange.testing.route_faults import RequestRoute, RouteFault, call_in
 from exchange.testing.transcript import Transcript
 
 SILENCE_S = 120.0
@@ -68,7 +68,7 @@ async def _nothing(*_: object) -> None:
     """The default hook, until the controls have set their own."""
 
 
-class Faults:
+class InjectedFaults:
     """The faults that a test has queued on its venue: rejections, time-outs, errors and losses.
 
     Attributes:
@@ -82,7 +82,7 @@ class Faults:
     """
 
     def __init__(self) -> None:
-        self.clock = Clock()
+        self.clock = VenueClock()
         self.transcript = Transcript(self.clock)
         self.orders: deque[OrderFault] = deque()
         self.drops: list[bytes] = []
@@ -93,7 +93,9 @@ class Faults:
         self.before_order: Callable[[str, int | None], Awaitable[None]] = _nothing
         self.check_candles: Callable[[Mapping[str, str]], None] = lambda _: None
         self._routes: list[RouteFault] = []
-        self._answers: dict[Peer, RouteFault] = {}  # what replaces the answer to the present call
+        self._answers: dict[
+            WebSocketPeer, RouteFault
+        ] = {}  # what replaces the answer to the present call
         self._silences: set[asyncio.Future[None]] = set()
 
     @property
@@ -133,8 +135,8 @@ class Faults:
             (OrderEntry, "send", self._web_order(OrderEntry.send)),
             (OrderEntry, "send_list", self._web_order(OrderEntry.send_list)),
             (Lane, "put", self._fix_order(Lane.put)),
-            (Peer, "requests", self._socket_requests(Peer.requests)),
-            (Peer, "send", self._socket_answer(Peer.send)),
+            (WebSocketPeer, "requests", self._socket_requests(WebSocketPeer.requests)),
+            (WebSocketPeer, "send", self._socket_answer(WebSocketPeer.send)),
             *self.clock.hooks(),
         ]
         with ExitStack() as stack:
@@ -160,7 +162,7 @@ class Faults:
         is_due = self.times_out_changes and self.orders and not self.orders[0].reason
         return self.orders.popleft() if is_due else None
 
-    def _for_route(self, route: Route) -> RouteFault | None:
+    def _for_route(self, route: RequestRoute) -> RouteFault | None:
         if fault := next((one for one in self._routes if one.applies_to(route)), None):
             self._routes.remove(fault)
         elif route.changes_orders and (any_order := self._for_change()):
@@ -175,8 +177,10 @@ class Faults:
         self._silences.add(ended := asyncio.get_running_loop().create_future())
         await asyncio.wait([ended], timeout=SILENCE_S)
 
-    def _socket_requests(self, requests: Callable[[Peer], AsyncIterator[str | bytes]]) -> object:
-        async def faulty(peer: Peer) -> AsyncIterator[str | bytes]:
+    def _socket_requests(
+        self, requests: Callable[[WebSocketPeer], AsyncIterator[str | bytes]]
+    ) -> object:
+        async def faulty(peer: WebSocketPeer) -> AsyncIterator[str | bytes]:
             is_api = (path := _path.get()).startswith("/ws-")
             async for data in requests(peer):
                 self.transcript.add("WS >", data)
@@ -184,7 +188,7 @@ class Faults:
                 number, method = (
                     call_in(data) if is_api and (self._routes or self.orders) else (0, "")
                 )
-                if not (fault := method and self._for_route(Route.of_call(method, path))):
+                if not (fault := method and self._for_route(RequestRoute.of_call(method, path))):
                     yield data
                     continue
                 self._answers[peer] = fault
@@ -198,8 +202,8 @@ class Faults:
 
         return faulty
 
-    def _socket_answer(self, send: Callable[[Peer, object], None]) -> object:
-        def faulty(peer: Peer, message: object) -> None:
+    def _socket_answer(self, send: Callable[[WebSocketPeer, object], None]) -> object:
+        def faulty(peer: WebSocketPeer, message: object) -> None:
             if not (peer in self._answers and isinstance(message, dict) and "id" in message):
                 send(peer, message)
             elif not (fault := self._answers.pop(peer)).is_silent:
@@ -211,7 +215,7 @@ class Faults:
     def _application(self, build: Callable[..., web.Application]) -> object:
         @web.middleware
         async def limit(request: web.Request, handler: Handler) -> web.StreamResponse:
-            route = Route(request.method, request.path)
+            route = RequestRoute(request.method, request.path)
             if is_socket := "Upgrade" in request.headers:
                 _path.set(request.path)
             self.has_writes |= request.method != "GET"

@@ -11,9 +11,9 @@ from exchange.backtest.instruments import plain
 from exchange.backtest.live.paper import PaperMarket
 from exchange.model.units import DAY_NS, NS_PER_MS, NS_PER_S
 from exchange.schedule.moments import show_moment
-from exchange.testing.candles import BATCH, Candles
-from exchange.testing.local_site import Site
-from exchange.testing.quiet import quiet_ranges
+from exchange.testing.candles import BATCH, CandleBuilder
+from exchange.testing.in_process_venue import InProcessVenue
+from exchange.testing.quiet_prices import quiet_ranges
 
 if TYPE_CHECKING:
     from exchange.backtest import Recording
@@ -35,21 +35,21 @@ def _in_their_bars(messages: Iterable[m.Message]) -> Iterator[m.Message]:
             yield message
 
 
-class Market:
+class MarketDriver:
     """Plays the other traders of a test venue, from recordings or the test's books and trades.
 
     With a shared clock, moving it plays the recordings. Otherwise they have their own time.
     """
 
     def __init__(
-        self, site: Site, contracts: Sequence[m.Contract], recordings: Sequence[Recording]
+        self, site: InProcessVenue, contracts: Sequence[m.Contract], recordings: Sequence[Recording]
     ) -> None:
         self._site, self._clock = site, site.clock
         self._contracts, self._recordings = contracts, recordings
         is_shared = self._clock.is_shared
         self.quoted = [x.contract.symbol for x in recordings if is_shared and not x.has_book]
         self._paper: PaperMarket | None = None
-        self._candles: dict[str, Candles] = {}  # where they come from a recording
+        self._candles: dict[str, CandleBuilder] = {}  # where they come from a recording
         streams = [
             zip(_in_their_bars(x) if is_shared else x, repeat(x.contract.symbol))
             for x in recordings
@@ -140,7 +140,7 @@ class Market:
         return last
 
     def bar_ns(self, name: str) -> int:
-        """`Candles.bar_ns` of the market that the Binance dialect calls so, or 0."""
+        """`CandleBuilder.bar_ns` of the market that the Binance dialect calls so, or 0."""
         found = (
             self._candles[one.symbol].bar_ns
             for one in self._contracts
@@ -203,8 +203,10 @@ class Market:
         for candles in self._candles.values():
             candles.write(is_past=is_past)
 
-    async def _candles_of(self, one: m.Contract) -> Candles:
-        return Candles(self._site.tape, await self._site.operator.get_instrument(one.symbol), one)
+    async def _candles_of(self, one: m.Contract) -> CandleBuilder:
+        return CandleBuilder(
+            self._site.tape, await self._site.operator.get_instrument(one.symbol), one
+        )
 
     async def _send(self, messages: Iterable[Played]) -> set[str]:
         if self._paper is None:

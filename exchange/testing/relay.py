@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from exchange.backtest.messages import ASK, BID
 from exchange.services.web.streaming.peer import FINAL_TEXT, LENGTH_16, LENGTH_64
 from exchange.tcp_relay import CHUNK_BYTES, LOOPBACK, Chunks, TcpRelay, read_chunks
-from exchange.testing.faults import Faults
-from exchange.testing.transcript import KEPT_BYTES, Entry, Kind
+from exchange.testing.faults import InjectedFaults
+from exchange.testing.transcript import KEPT_BYTES, Kind, TranscriptEntry
 
 _FIX_SESSION = re.compile(rb"\x01(35=[0-5A]|43=Y)\x01")
 _FIX_QUESTION = re.compile(rb"\x0135=[AH2]\x01")
@@ -28,16 +28,16 @@ class _Connection:
 
     number: int
     is_socket: bool = False
-    last: Entry | None = None
+    last: TranscriptEntry | None = None
 
 
-class Relay(TcpRelay):
+class VenueRelay(TcpRelay):
     """The TCP relay before one protocol of the test venue: "http", "fix" or "grpc".
 
-    It writes the transcript, and loses the messages that `Faults` names.
+    It writes the transcript, and loses the messages that `InjectedFaults` names.
     """
 
-    def __init__(self, protocol: str, faults: Faults) -> None:
+    def __init__(self, protocol: str, faults: InjectedFaults) -> None:
         super().__init__(target="")
         self._protocol = protocol
         self._faults = faults

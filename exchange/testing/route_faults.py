@@ -14,7 +14,7 @@ from aiohttp import web
 from exchange.model.notation.spelling import suggestion
 from exchange.services.web.binance.api_socket import SESSION_METHODS
 from exchange.services.web.binance.endpoints import ENDPOINTS
-from exchange.services.web.binance.errors import BY_STATUS, Refusal, is_futures_path
+from exchange.services.web.binance.errors import BY_STATUS, BinanceError, is_futures_path
 from exchange.services.web.problems import Problem
 
 HTTP_METHODS = ("GET", "POST", "PUT", "PATCH", "DELETE")
@@ -22,7 +22,7 @@ _VERSION = re.compile(r"^/\w+/v\d+/")
 _UNKNOWN_CODE = -1000
 
 
-class Route(NamedTuple):
+class RequestRoute(NamedTuple):
     """The method and path of a request to a test venue, which injected faults are matched against.
 
     A WebSocket API call also has its REST twin's method and path.
@@ -33,7 +33,7 @@ class Route(NamedTuple):
     ws_method: str = ""
 
     @classmethod
-    def of_call(cls, ws_method: str, socket_path: str) -> Route:
+    def of_call(cls, ws_method: str, socket_path: str) -> RequestRoute:
         """The route of a WebSocket API call."""
         name, is_futures = ws_method.removeprefix("v3/"), is_futures_path(socket_path)
         for one in ENDPOINTS:
@@ -64,7 +64,7 @@ class RouteFault(NamedTuple):
     code: int | None = None
     message: str = ""
 
-    def applies_to(self, route: Route) -> bool:
+    def applies_to(self, route: RequestRoute) -> bool:
         """A path without a leading slash is compared with what follows the API's version."""
         path = route.path if self.path.startswith("/") else _VERSION.sub("", route.path)
         return self.method in {"", route.method, route.ws_method} and fnmatchcase(
@@ -78,7 +78,7 @@ class RouteFault(NamedTuple):
             return Problem(HTTPStatus.SERVICE_UNAVAILABLE, "OUTCOME_UNKNOWN", detail)
         status = HTTPStatus(self.status)
         code = BY_STATUS.get(status, _UNKNOWN_CODE) if self.code is None else self.code
-        return Refusal(code, status.name, self.message or status.phrase, status=self.status)
+        return BinanceError(code, status.name, self.message or status.phrase, status=self.status)
 
     def checked(self, app: web.Application) -> RouteFault:
         """The fault in its usual spelling. Raises ValueError if no request can meet it."""
@@ -97,16 +97,16 @@ class RouteFault(NamedTuple):
         return fault
 
 
-def _routes(app: web.Application, wanted: str) -> Iterable[Route]:
+def _routes(app: web.Application, wanted: str) -> Iterable[RequestRoute]:
     """All served routes. One with a variable part takes the wanted path if that fits."""
     for route in app.router.routes():
         path = route.resource.canonical if route.resource else ""
         pattern = re.sub(r"\{\w+\}", "*", path)
         fits = fnmatchcase(wanted, pattern) or fnmatchcase(wanted, _VERSION.sub("", pattern))
-        yield Route(route.method, wanted if fits and pattern != path else path)
-    yield from (Route(one.method, one.path, one.ws_method) for one in ENDPOINTS)
+        yield RequestRoute(route.method, wanted if fits and pattern != path else path)
+    yield from (RequestRoute(one.method, one.path, one.ws_method) for one in ENDPOINTS)
     for socket_path in ("/ws-api/v3", "/ws-fapi/v1"):
-        yield from (Route("", socket_path, name) for name in SESSION_METHODS)
+        yield from (RequestRoute("", socket_path, name) for name in SESSION_METHODS)
 
 
 def call_in(message: str | bytes) -> tuple[object, str]:

@@ -13,7 +13,7 @@ from typing import Any, Literal
 
 from exchange.files.safe_text import printable
 from exchange.schedule.moments import show_moment
-from exchange.testing.clock import Clock
+from exchange.testing.clock import VenueClock
 
 MESSAGES_MAX, FAULTS_MAX, KEPT_BYTES, LINE_CHARS = 50, 20, 4096, 360
 Kind = Literal["REST >", "REST <", "WS >", "WS <", "FIX >", "FIX <", "test", "FAULT"]
@@ -24,7 +24,7 @@ _FIX_FRAME = re.compile(r"\b(?:8|9|10|49|52|56)=[^|]*\|")
 
 
 @dataclass(slots=True)
-class Entry:
+class TranscriptEntry:
     """One message, control call or fault in a test venue's transcript.
 
     More of an HTTP message may be added to `data`.
@@ -43,20 +43,20 @@ class Transcript:
     Faults are kept apart, so that a bot which polls does not push them out.
     """
 
-    def __init__(self, clock: Clock) -> None:
+    def __init__(self, clock: VenueClock) -> None:
         self._clock = clock
         self.clear()
 
     def clear(self) -> None:
         self._numbers, self.links = count(), count(1)
-        self._messages: deque[Entry] = deque(maxlen=MESSAGES_MAX)
-        self._faults: deque[Entry] = deque(maxlen=FAULTS_MAX)
+        self._messages: deque[TranscriptEntry] = deque(maxlen=MESSAGES_MAX)
+        self._faults: deque[TranscriptEntry] = deque(maxlen=FAULTS_MAX)
 
-    def add(self, kind: Kind, data: bytes | str, link: int = 0) -> Entry:
+    def add(self, kind: Kind, data: bytes | str, link: int = 0) -> TranscriptEntry:
         """Record a message or a fault. `link` numbers the client's connection."""
         kept = data[:KEPT_BYTES]
         raw = kept.encode(errors="replace") if isinstance(kept, str) else kept
-        entry = Entry(next(self._numbers), self._clock.now_ns(), kind, raw, link)
+        entry = TranscriptEntry(next(self._numbers), self._clock.now_ns(), kind, raw, link)
         (self._faults if kind == "FAULT" else self._messages).append(entry)
         return entry
 
@@ -87,7 +87,7 @@ def _few(value: Any) -> Any:
     return value[:LINE_CHARS] if isinstance(value, list) else value
 
 
-def _text(entry: Entry) -> str:
+def _text(entry: TranscriptEntry) -> str:
     text = entry.data.decode(errors="backslashreplace")
     if entry.kind.startswith("FIX"):
         return _FIX_FRAME.sub("", text.replace("\x01", "|"))

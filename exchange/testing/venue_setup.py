@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import msgspec
 
-from exchange.backtest.instruments import Key, Terms, checked_terms, guess_terms, plain
+from exchange.backtest.instruments import InstrumentKey, Terms, checked_terms, guess_terms, plain
 from exchange.backtest.live.binance_profile import TERMS as PROFILE_TERMS
-from exchange.backtest.live.binance_profile import Plan, is_crypto
+from exchange.backtest.live.binance_profile import ProfileBuilder, is_crypto
 from exchange.backtest.live.paper import list_contracts, refuse_inverse
 from exchange.backtest.live.traders import add_trader
 from exchange.backtest.messages import Contract
@@ -103,7 +103,7 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
         return stated
 
     @cached_property
-    def _plan(self) -> Plan | None:
+    def _plan(self) -> ProfileBuilder | None:
         """The plan of the Binance profile, unless that is off."""
         files, without = (
             [x] if isinstance(x, str) else x for x in (self.exchange_info, self.without)
@@ -115,7 +115,9 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
         if self.binance_profile is False and asking:
             raise ValueError(f"{asking[0]} needs the Binance profile; leave binance_profile out")
         is_default = self.binance_profile is None and self._is_strict
-        return Plan(files, without) if self.binance_profile or asking or is_default else None
+        return (
+            ProfileBuilder(files, without) if self.binance_profile or asking or is_default else None
+        )
 
     @property
     def _is_strict(self) -> bool:
@@ -123,7 +125,7 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
 
     def _contract(self, name: str, stated: Terms) -> Contract:
         name, stated = self._as_perpetual(name, stated)
-        guessed = guess_terms(Key("", name))
+        guessed = guess_terms(InstrumentKey("", name))
         if not (self._plan or USUAL_PAIR.match(name.upper())) and self._stays_a_stock(
             guessed, stated
         ):
@@ -152,7 +154,9 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
         if found := _CCXT_PERPETUAL.fullmatch(upper):
             base, quote, settled_in = found.groups()
             terms |= {"symbol": upper, "inverse": True} if settled_in == base else {}
-        elif (found := _SHORT_PERPETUAL.fullmatch(upper)) and not guess_terms(Key("", name)):
+        elif (found := _SHORT_PERPETUAL.fullmatch(upper)) and not guess_terms(
+            InstrumentKey("", name)
+        ):
             if not self._plan:
                 return name, stated
             base, quote, terms["symbol"] = found[1], stated.get("currency", "USDT"), upper

@@ -16,9 +16,9 @@ from exchange.model.venue.findings import some_of
 from exchange.model.versions.rules_version import RULES_9
 from exchange.venue.approvals import plan_approvals
 from exchange.venue.brand import plan_brand
-from exchange.venue.changes import Change, Changes, Stage
+from exchange.venue.changes import ApplyStage, PlannedChange, VenuePlan
 from exchange.venue.clearing import plan_clearing
-from exchange.venue.document import Source, Venue
+from exchange.venue.document import LoadedVenueFile, Venue
 from exchange.venue.edition import configured_overrides, plan_edition
 from exchange.venue.fields import FieldError, Values
 from exchange.venue.instruments import plan_fees, plan_instrument
@@ -32,13 +32,13 @@ from exchange.venue.state import for_each, read_details, read_state
 BATCH = 200
 
 
-def _plan_entries(changes: Changes, source: Source, shard: str) -> None:
+def _plan_entries(changes: VenuePlan, source: LoadedVenueFile, shard: str) -> None:
     venue = source.venue
     try:
         plan_edition(changes, venue)
     except FieldError as error:
         source.errors += [f"{key}: {why}" for key, why in error.problems.items()]
-    sections: dict[str, Callable[[Changes, Values], None]] = {
+    sections: dict[str, Callable[[VenuePlan, Values], None]] = {
         "instruments": partial(
             plan_instrument, defaults=venue.instrument_defaults, default_shard=shard
         ),
@@ -63,8 +63,12 @@ def _plan_entries(changes: Changes, source: Source, shard: str) -> None:
 
 
 async def plan(
-    client: AsyncClient, source: Source, shard: str = "", *, reader: AsyncClient | None = None
-) -> Changes:
+    client: AsyncClient,
+    source: LoadedVenueFile,
+    shard: str = "",
+    *,
+    reader: AsyncClient | None = None,
+) -> VenuePlan:
     """What would change; nothing is sent. Raises OperatorFault listing the file's errors.
 
     `shard` is for the new instruments that name none. `reader` is for the venue's records, if
@@ -76,7 +80,7 @@ async def plan(
         await read_details(client, state)
     if venue.edition not in (None, state.named_edition) and state.rules_version >= RULES_9:
         state.overrides |= await configured_overrides(client)
-    changes = Changes(client, state)
+    changes = VenuePlan(client, state)
     if source.is_venue_file and venue.instruments and state.rules_version >= RULES_9:
         changes.listing_values = ListingValues(
             reader or client, venue.as_exported, source.path.name
@@ -106,14 +110,14 @@ async def plan(
     return changes
 
 
-async def send(changes: Changes) -> None:
+async def send(changes: VenuePlan) -> None:
     """Carry out the changes. A ClientError names the one that failed; those before it stay.
 
     A change that is held for approval stops only the later stages, so an approver gets a whole one.
     """
     held: list[ClientError] = []
 
-    async def send_one(change: Change) -> None:
+    async def send_one(change: PlannedChange) -> None:
         try:
             await change.send()
         except ClientError as error:
@@ -125,7 +129,7 @@ async def send(changes: Changes) -> None:
         else:
             change.is_done = True
 
-    for stage in Stage:
+    for stage in ApplyStage:
         due = [one for one in changes.items if one.stage is stage]
         listings = [one for one in due if one.kind == "instrument" and one.before is None]
         for start in range(0, len(listings), BATCH):
@@ -138,7 +142,7 @@ async def send(changes: Changes) -> None:
         await for_each(changes.listing_values.stores(), lambda store: store())
 
 
-async def _list(changes: Changes, batch: list[Change]) -> None:
+async def _list(changes: VenuePlan, batch: list[PlannedChange]) -> None:
     """Create instruments in one call. A refused one stays to be sent alone, which reports why."""
     new = [changes.state.instruments[one.name] for one in batch]
     for shard in {changes.shards.get(one.symbol, "") for one in new} - {""}:
@@ -148,12 +152,12 @@ async def _list(changes: Changes, batch: list[Change]) -> None:
         one.is_done = one.name not in refused
 
 
-async def _set_margins(changes: Changes, due: list[Change]) -> None:
+async def _set_margins(changes: VenuePlan, due: list[PlannedChange]) -> None:
     """Send the rows together. If they need several commands, the engine checks them all first."""
     terms, groups = changes.state.margins, defaultdict(list)
     for one in due:
         groups[terms[one.name].spread_group or one.name].append(one)
-    batches: list[list[Change]] = []
+    batches: list[list[PlannedChange]] = []
     for group in groups.values():  # a spread group is checked as a whole
         if not batches or len(batches[-1]) + len(group) > ROWS_MAX:
             batches.append([])

@@ -6,11 +6,11 @@ from functools import partial
 
 from exchange.model.venue.venue_settings import APPROVAL_KINDS
 from exchange.rpc.catalogue import request_for
-from exchange.venue.changes import Change, Changes, Stage
-from exchange.venue.document import Source
+from exchange.venue.changes import ApplyStage, PlannedChange, VenuePlan
+from exchange.venue.document import LoadedVenueFile
 
 
-async def plan_approvals(changes: Changes, source: Source) -> None:
+async def plan_approvals(changes: VenuePlan, source: LoadedVenueFile) -> None:
     """Add to the policy, after everything else in the file. Problems go to `source`."""
     given = source.venue.approvals
     wanted = {
@@ -26,5 +26,7 @@ async def plan_approvals(changes: Changes, source: Source) -> None:
     if (new := sorted({*old, *(APPROVAL_KINDS if "all" in wanted else wanted)})) != old:
         send = partial(changes.client.require_approval, new)
         changes.items.append(
-            Change(Stage.APPROVALS, "policy", "approvals", {"kinds": old}, {"kinds": new}, send)
+            PlannedChange(
+                ApplyStage.APPROVALS, "policy", "approvals", {"kinds": old}, {"kinds": new}, send
+            )
         )

@@ -15,13 +15,13 @@ from exchange.feeds.refdata.brand import KEY, Brand
 from exchange.feeds.refdata.records import read_record
 from exchange.model.notation.spelling import suggestion
 from exchange.model.store.namespaces import BRAND, LOGO
-from exchange.venue.changes import Change, Changes, Stage
-from exchange.venue.document import Source
+from exchange.venue.changes import ApplyStage, PlannedChange, VenuePlan
+from exchange.venue.document import LoadedVenueFile
 from exchange.venue.fields import FieldError, Values
 from exchange.venue.logo import LOGO_BYTES_MAX, Logo, checked_logo, stored_logo
 
 
-async def plan_brand(changes: Changes, source: Source, reader: AsyncClient) -> None:
+async def plan_brand(changes: VenuePlan, source: LoadedVenueFile, reader: AsyncClient) -> None:
     """Merge the table into the brand; "" removes a value. Problems go to `source`."""
     old, _, version = await _read(reader)
     try:
@@ -33,7 +33,9 @@ async def plan_brand(changes: Changes, source: Source, reader: AsyncClient) -> N
     if after := {k: v for k, v in msgspec.structs.asdict(new).items() if v != getattr(old, k)}:
         before = {key: getattr(old, key) for key in after} if version else None
         send = partial(_store, changes.client, new, logo, version)
-        changes.items.append(Change(Stage.SETTINGS, "brand", "settings", before, after, send))
+        changes.items.append(
+            PlannedChange(ApplyStage.SETTINGS, "brand", "settings", before, after, send)
+        )
     if old.terms_version and new.terms_version not in {"", old.terms_version}:
         changes.warnings.append("the terms change, so every customer is asked to accept them again")
 

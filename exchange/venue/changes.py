@@ -16,14 +16,14 @@ from exchange.model.notation.spelling import suggestion
 from exchange.model.versions.rules_version import RULES_10
 from exchange.venue.fields import UNSCALED, FieldError, Scale, Values, differences, fill
 from exchange.venue.listing_values import ListingValues
-from exchange.venue.state import State
+from exchange.venue.state import LiveSettings
 
 M = TypeVar("M", bound=Message)
 Send = Callable[[], Awaitable[object]]
 REASON = "venue file"
 
 
-class Stage(IntEnum):
+class ApplyStage(IntEnum):
     """The order in which a venue file's changes are applied.
 
     Changes of one stage are independent, and need only those of earlier stages.
@@ -41,13 +41,13 @@ class Stage(IntEnum):
 
 
 @dataclass(slots=True)
-class Change:
+class PlannedChange:
     """One planned command that brings an exchange closer to its venue file.
 
     `before` is None for something new, else the old values of `after`'s keys.
     """
 
-    stage: Stage
+    stage: ApplyStage
     kind: str
     name: str
     before: Values | None
@@ -57,15 +57,15 @@ class Change:
 
 
 @dataclass
-class Changes:
+class VenuePlan:
     """Collects the commands that bring an exchange to its venue file.
 
     `state` is updated along the way, so later entries see earlier ones.
     """
 
     client: AsyncClient
-    state: State
-    items: list[Change] = field(default_factory=list)
+    state: LiveSettings
+    items: list[PlannedChange] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
     unpaired: list[str] = field(default_factory=list)
     """New crypto instruments without a base asset."""
@@ -79,9 +79,9 @@ class Changes:
     """Whoever sends the changes shows `preview_prices` first, or turns this off."""
     _seen: set[Hashable] = field(default_factory=set)
 
-    def create(self, stage: Stage, kind: str, name: str, values: Values, send: Send) -> None:
+    def create(self, stage: ApplyStage, kind: str, name: str, values: Values, send: Send) -> None:
         """Add something new."""
-        self.items.append(Change(stage, kind, name, None, values, send))
+        self.items.append(PlannedChange(stage, kind, name, None, values, send))
 
     def update(
         self, kind: str, name: str, old: M, new: M, send: Send, *, scale: Scale = UNSCALED
@@ -89,7 +89,7 @@ class Changes:
         """Change a setting, if it differs."""
         if after := differences(old, new, scale):
             before = differences(new, old, scale)
-            self.items.append(Change(Stage.SETTINGS, kind, name, before, after, send))
+            self.items.append(PlannedChange(ApplyStage.SETTINGS, kind, name, before, after, send))
 
     def needs_rules_10(self, key: str) -> None:
         """`needs_rules` for version 10."""

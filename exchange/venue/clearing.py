@@ -10,14 +10,14 @@ from functools import partial
 
 from exchange.client import AsyncClient, ClientError
 from exchange.client.clearing_calls import Clearing
-from exchange.venue.changes import Change, Changes, Stage
+from exchange.venue.changes import ApplyStage, PlannedChange, VenuePlan
 from exchange.venue.fields import Values
 
 _BY_EDITION = ("option_adjustment",)
 """Beside a new edition, even today's value is sent, so that it outlasts the change."""
 
 
-async def plan_clearing(changes: Changes, wanted: Values) -> None:
+async def plan_clearing(changes: VenuePlan, wanted: Values) -> None:
     """Merge the table into the rules, if the service runs. It checks them when they are sent."""
     if not any(one.name == "clearing" for one in await changes.client.services(absent=True)):
         changes.warnings.append(
@@ -30,12 +30,14 @@ async def plan_clearing(changes: Changes, wanted: Values) -> None:
     patch = json.dumps(wanted, default=str)
     new = _flat(json.loads(patch))
     after = {k: value for k, value in new.items() if _plain(value) != _plain(old.get(k))}
-    if any(change.stage == Stage.EDITION for change in changes.items):
+    if any(change.stage == ApplyStage.EDITION for change in changes.items):
         after |= {key: new[key] for key in _BY_EDITION if key in new}
     if after:
         before = {key: old.get(key, "") for key in after}
         send = partial(clearing.call, "SetClearingRules", rules_json=patch)
-        changes.items.append(Change(Stage.SETTINGS, "clearing", "rules", before, after, send))
+        changes.items.append(
+            PlannedChange(ApplyStage.SETTINGS, "clearing", "rules", before, after, send)
+        )
 
 
 async def export_clearing(client: AsyncClient, warn: Callable[[str], None]) -> Values:

@@ -15,7 +15,7 @@ from exchange.client.messages import AccountLimits, Instrument, MarginTerms, Mem
 from exchange.files.documents import load
 from exchange.files.tables import Table, read_table
 from exchange.schedule import dates
-from exchange.schedule.document import Document, Step
+from exchange.schedule.document import PhaseStepEntry, ScheduleFile
 from exchange.schedule.session_entries import SessionEntry
 from exchange.venue.fields import NUMERIC, Values, keys_of
 
@@ -71,7 +71,7 @@ class Schedule(msgspec.Struct, frozen=True, omit_defaults=True):
     symbols: list[str] | None = None
     asset_class: str | None = None
     zone: str = ""
-    steps: list[Step] = []
+    steps: list[PhaseStepEntry] = []
     sessions: list[SessionEntry] = []
 
 
@@ -101,14 +101,14 @@ class Venue(msgspec.Struct, omit_defaults=True):
 
 
 @dataclass
-class Source:
+class LoadedVenueFile:
     """A loaded venue file with its errors so far and, for a spreadsheet, each entry's row."""
 
     path: Path
     venue: Venue
     errors: list[str] = field(default_factory=list)
     rows: dict[tuple[str, int], int] = field(default_factory=dict)
-    schedule_files: dict[str, Document] = field(default_factory=dict)
+    schedule_files: dict[str, ScheduleFile] = field(default_factory=dict)
     """Those that have been read already, by name."""
     first_problem: tuple[str, str] | None = None
     """The key and the reason of the first complaint."""
@@ -142,9 +142,9 @@ class Source:
         entries.append(entry)
 
 
-def read_venue(path: Path) -> Source:
+def read_venue(path: Path) -> LoadedVenueFile:
     """Read a TOML or JSON venue file. Raises OperatorFault."""
-    return Source(
+    return LoadedVenueFile(
         path, load(path, Venue, parse_float=Decimal), is_venue_file=True, folder=path.parent
     )
 
@@ -171,7 +171,9 @@ def as_cells(values: Values) -> Values:
     return cells
 
 
-def read_instruments(path: Path, *, date_order: str | None = None, **options: Any) -> Source:
+def read_instruments(
+    path: Path, *, date_order: str | None = None, **options: Any
+) -> LoadedVenueFile:
     """Read one instrument per row; other `options` are those of `read_table`."""
     columns = columns_of(Instrument.DESCRIPTOR) | {"shard": "text"}
     aliases = {name.partition(".")[2]: name for name in columns if "." in name} | INSTRUMENT_ALIASES
@@ -179,7 +181,7 @@ def read_instruments(path: Path, *, date_order: str | None = None, **options: An
     table = _table(
         path, columns, required=["symbol"], aliases=aliases, layouts=LISTING_FILES, **options
     )
-    source = Source(path, Venue(), table.errors)
+    source = LoadedVenueFile(path, Venue(), table.errors)
     times = [name for name, kind in columns.items() if kind == "time"]
     texts = (row.cells.get(name, "") for row in table.rows for name in times)
     order = dates.date_order(texts, date_order or "")
@@ -205,14 +207,14 @@ def _with_iso_date(text: str, order: str) -> str:
     return f"{min(found)} {clock}".strip() if len(found) == 1 else text
 
 
-def read_members(path: Path, **options: Any) -> Source:
+def read_members(path: Path, **options: Any) -> LoadedVenueFile:
     """Read one account per row; a member with several accounts has several rows."""
     own = columns_of(Member.DESCRIPTOR) | columns_of(MemberLimits.DESCRIPTOR)
     extra = {"account": "text", "currency": "text", "deposit": "amount"}
     columns = own | extra | columns_of(AccountLimits.DESCRIPTOR)
     options["ignored"] = (*options.get("ignored", ()), "id", "accounts")
     table = _table(path, columns, required=["name"], aliases=MEMBER_ALIASES, **options)
-    source, members = Source(path, Venue(), table.errors), dict[str, Values]()
+    source, members = LoadedVenueFile(path, Venue(), table.errors), dict[str, Values]()
     for row in table.rows:
         cells: Values = dict(row.cells)
         name = cells["name"]
@@ -231,11 +233,11 @@ def read_members(path: Path, **options: Any) -> Source:
     return source
 
 
-def read_margins(path: Path, **options: Any) -> Source:
+def read_margins(path: Path, **options: Any) -> LoadedVenueFile:
     """Read the margin terms of one instrument per row."""
     columns = columns_of(MarginTerms.DESCRIPTOR)
     table = _table(path, columns, required=["symbol"], aliases={"ticker": "symbol"}, **options)
-    source = Source(path, Venue(), table.errors)
+    source = LoadedVenueFile(path, Venue(), table.errors)
     for row in table.rows:
         source.add("margins", dict(row.cells), row.number)
     return source

@@ -9,7 +9,7 @@ from exchange.client import AsyncClient
 from exchange.model.store.namespaces import SETTINGS
 from exchange.model.venue.editions import OLDEST_RULES, VENUE_KEYS, Value, default_of, parse_edition
 from exchange.model.venue.venue_settings import BINANCE_STRICT, CASH_ACCOUNTS, EDITION
-from exchange.venue.changes import Change, Changes, Stage
+from exchange.venue.changes import ApplyStage, PlannedChange, VenuePlan
 from exchange.venue.document import Venue
 from exchange.venue.fields import FieldError, Values
 
@@ -21,7 +21,7 @@ async def configured_overrides(client: AsyncClient) -> dict[str, Value]:
     return {key: json.loads(text) for one in found for key, text in one.items()}
 
 
-def plan_edition(changes: Changes, venue: Venue) -> None:
+def plan_edition(changes: VenuePlan, venue: Venue) -> None:
     """Set them before any account is created. Raises FieldError."""
     _plan_overrides(changes, venue)
     if venue.edition is None:
@@ -45,10 +45,10 @@ def plan_edition(changes: Changes, venue: Venue) -> None:
             changes.warnings.append(f"{key} stays {kept}, because it is set explicitly")
     state.edition = state.named_edition = new
     send = partial(changes.client.set_edition, new)
-    changes.items.append(Change(Stage.EDITION, EDITION, "venue", before, after, send))
+    changes.items.append(PlannedChange(ApplyStage.EDITION, EDITION, "venue", before, after, send))
 
 
-def _plan_overrides(changes: Changes, venue: Venue) -> None:
+def _plan_overrides(changes: VenuePlan, venue: Venue) -> None:
     state, client = changes.state, changes.client
 
     def is_due(key: str) -> bool:
@@ -60,8 +60,10 @@ def _plan_overrides(changes: Changes, venue: Venue) -> None:
         changes.needs_rules_10(CASH_ACCOUNTS)
         state.overrides[CASH_ACCOUNTS] = required = bool(venue.cash_accounts)
         require = partial(client.require_cash_accounts, required)
-        changes.create(Stage.POLICIES, "policy", "accounts", {CASH_ACCOUNTS: required}, require)
+        changes.create(
+            ApplyStage.POLICIES, "policy", "accounts", {CASH_ACCOUNTS: required}, require
+        )
     if is_due(BINANCE_STRICT):
         state.overrides[BINANCE_STRICT] = is_strict = bool(venue.binance_strict)
         put = partial(client.put_record, SETTINGS, BINANCE_STRICT, json.dumps(is_strict).encode())
-        changes.create(Stage.POLICIES, "policy", "web", {BINANCE_STRICT: is_strict}, put)
+        changes.create(ApplyStage.POLICIES, "policy", "web", {BINANCE_STRICT: is_strict}, put)

@@ -6,16 +6,16 @@ from exchange.client import AsyncClient
 from exchange.model.enums import InstrumentStatus
 from exchange.model.market.far_price import PRICES_SHOWN, is_far
 from exchange.model.notation.price_scale import PriceScale
-from exchange.venue.changes import Changes
+from exchange.venue.changes import VenuePlan
 
 
-def repriced(changes: Changes) -> set[str]:
+def repriced(changes: VenuePlan) -> set[str]:
     """The existing instruments that get another reference price."""
     updates = (one for one in changes.items if one.kind == "instrument" and one.before)
     return {one.name for one in updates if "reference_price" in one.after}
 
 
-async def preview_prices(changes: Changes, client: AsyncClient) -> tuple[str, str]:
+async def preview_prices(changes: VenuePlan, client: AsyncClient) -> tuple[str, str]:
     """The impact of those that are far from the valuation price, or "", and the edition."""
     symbols, far, impacts, edition = repriced(changes), [], [], ""
     for row in await client.valuations() if symbols else ():

@@ -21,7 +21,16 @@ from exchange.rpc.translate.admin import instrument_of
 from exchange.rpc.translate.risk import fee_schedule_of
 from exchange.schedule.dates import parse_date
 from exchange.schedule.moments import expiry_on, is_date
-from exchange.venue.changes import Change, Changes, Stage, check, existing, merged, record_of, table
+from exchange.venue.changes import (
+    ApplyStage,
+    PlannedChange,
+    VenuePlan,
+    check,
+    existing,
+    merged,
+    record_of,
+    table,
+)
 from exchange.venue.fields import FieldError, Scale, Values, dump, fill, keys_of, plain, units
 from exchange.venue.state import DEFAULT_DARK, DEFAULT_RULES, NEWER_FEES
 
@@ -30,7 +39,7 @@ SCALE_KEYS = ("qty_decimals", "price_decimals", "price_offset")
 """Read first, in this order: the other numbers depend on them."""
 
 
-class _AnyName(Directory):
+class _PlaceholderDirectory(Directory):
     """A directory that knows every name, to range-check a venue file's entry before it has ids."""
 
     def member_by_name(self, name: str) -> Member:
@@ -40,11 +49,11 @@ class _AnyName(Directory):
         return replace(instrument_of(merged(BLANK, {"symbol": symbol}), self), instrument_id=1)
 
 
-ANY_NAME = _AnyName()
+ANY_NAME = _PlaceholderDirectory()
 
 
 def plan_instrument(
-    changes: Changes, entry: Values, defaults: Values, default_shard: str = ""
+    changes: VenuePlan, entry: Values, defaults: Values, default_shard: str = ""
 ) -> None:
     """Create or update an instrument with its rules. Raises FieldError."""
     entry, defaults = dict(entry), dict(defaults)
@@ -84,7 +93,7 @@ def plan_instrument(
             _plan_volume(changes, new, volume)
 
 
-def _plan_shard(changes: Changes, symbol: str, shard: str, *, is_new: bool) -> None:
+def _plan_shard(changes: VenuePlan, symbol: str, shard: str, *, is_new: bool) -> None:
     directory = changes.client.shard_directory  # loaded by the first call, if there are shards
     if not directory.shards:
         if (
@@ -145,12 +154,12 @@ def _complete(new: pb.Instrument, entry: Values, rules_version: int) -> None:
         new.contract_multiplier = new.bond.face_value // 100 or 1
 
 
-def _create(changes: Changes, new: pb.Instrument, entry: Values) -> None:
+def _create(changes: VenuePlan, new: pb.Instrument, entry: Values) -> None:
     """List an instrument. One that the file has as retired is listed first and retired last."""
     is_retired = new.status == InstrumentStatus.RETIRED.value
     listed = merged(new, {"status": "active"}) if is_retired else new
     values = dump(listed, Scale.of(new), only=entry)
-    stage = Stage.DEPENDENTS if "option" in values else Stage.CREATE
+    stage = ApplyStage.DEPENDENTS if "option" in values else ApplyStage.CREATE
     del values["symbol"]
     send = partial(changes.client.create_instrument, listed)
     changes.create(stage, "instrument", new.symbol, values, send)
@@ -158,7 +167,7 @@ def _create(changes: Changes, new: pb.Instrument, entry: Values) -> None:
         _update(changes, listed, new)
 
 
-def _update(changes: Changes, old: pb.Instrument, new: pb.Instrument) -> None:
+def _update(changes: VenuePlan, old: pb.Instrument, new: pb.Instrument) -> None:
     was, now = (dump(one, Scale.of(one)) for one in (old, new))
     if was == now:
         return
@@ -170,17 +179,17 @@ def _update(changes: Changes, old: pb.Instrument, new: pb.Instrument) -> None:
         if getattr(old, field.name) != getattr(new, field.name)
     }
     before, after = ({key: values.get(key, 0) for key in mask} for values in (was, now))
-    stage = Stage.RETIRE if "status" in mask else Stage.CREATE
+    stage = ApplyStage.RETIRE if "status" in mask else ApplyStage.CREATE
 
     async def send() -> None:
         await changes.client.update_instrument(
             new, list(mask.values()), confirm_far_price=changes.confirms_far_prices
         )
 
-    changes.items.append(Change(stage, "instrument", new.symbol, before, after, send))
+    changes.items.append(PlannedChange(stage, "instrument", new.symbol, before, after, send))
 
 
-def _plan_rules(changes: Changes, listed: pb.Instrument, rules: Values, dark: Values) -> None:
+def _plan_rules(changes: VenuePlan, listed: pb.Instrument, rules: Values, dark: Values) -> None:
     state, client, symbol, scale = changes.state, changes.client, listed.symbol, Scale.of(listed)
     if rules:
         old = state.rules.get(symbol, DEFAULT_RULES)
@@ -201,7 +210,7 @@ def _plan_rules(changes: Changes, listed: pb.Instrument, rules: Values, dark: Va
         )
 
 
-def _plan_volume(changes: Changes, listed: pb.Instrument, value: object) -> None:
+def _plan_volume(changes: VenuePlan, listed: pb.Instrument, value: object) -> None:
     key, old = "average_daily_volume", changes.state.volumes.get(listed.symbol, 0)
     try:
         new = units(value, listed.qty_decimals)
@@ -214,10 +223,12 @@ def _plan_volume(changes: Changes, listed: pb.Instrument, value: object) -> None
     if new != old:
         before, after = ({key: plain(decimal_of(n, listed.qty_decimals))} for n in (old, new))
         send = partial(changes.client.set_average_daily_volume, listed.symbol, new)
-        changes.items.append(Change(Stage.SETTINGS, "volume", listed.symbol, before, after, send))
+        changes.items.append(
+            PlannedChange(ApplyStage.SETTINGS, "volume", listed.symbol, before, after, send)
+        )
 
 
-def plan_fees(changes: Changes, entry: Values) -> None:
+def plan_fees(changes: VenuePlan, entry: Values) -> None:
     """Set the fees of one instrument, or of all, for a tier. Raises FieldError."""
     given, fees = merged(pb.FeeSchedule(), entry), changes.state.fees
     if "symbol" in entry:
@@ -231,6 +242,6 @@ def plan_fees(changes: Changes, entry: Values) -> None:
         changes.needs_rules_10(key)
     send = partial(changes.client.set_fee_schedule, new)
     if old is None:
-        changes.create(Stage.SETTINGS, "fees", name, dump(new), send)
+        changes.create(ApplyStage.SETTINGS, "fees", name, dump(new), send)
     else:
         changes.update("fees", name, old, new, send)

@@ -1,7 +1,7 @@
 """The keys of an instrument that the venue itself changes: by a close, corporate action or expiry.
 
 A venue file must not set them back. A key is sent if it was edited in its file, or to roll back
-another file's change. A record per symbol has each key's `History`.
+another file's change. A record per symbol has each key's `KeyHistory`.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ KEYS = (PRICE, *ADJUSTED, VOLUME, "status")
 HISTORY_MAX = 24
 
 
-class Given(NamedTuple):
+class FileValue(NamedTuple):
     """The value that a venue file gave to one key of an instrument.
 
     Attributes:
@@ -42,7 +42,7 @@ class Given(NamedTuple):
     value: str
 
 
-class History(msgspec.Struct, frozen=True):
+class KeyHistory(msgspec.Struct, frozen=True):
     """The past values of one instrument key, from venue files and in force, newest last.
 
     Attributes:
@@ -50,20 +50,20 @@ class History(msgspec.Struct, frozen=True):
         in_force: the key's values since the market last changed it, if the last is still present.
     """
 
-    given: tuple[Given, ...] = ()
+    given: tuple[FileValue, ...] = ()
     in_force: tuple[str, ...] = ()
 
-    def related(self, now: Given) -> list[Given]:
+    def related(self, now: FileValue) -> list[FileValue]:
         """The entries of files that may be earlier versions or copies of this one."""
         return [one for one in self.given if one.exported == now.exported]
 
-    def is_new(self, now: Given) -> bool:
+    def is_new(self, now: FileValue) -> bool:
         """Whether the file had another value last time. One of unknown name may be any copy."""
         related = self.related(now)
         own = [one.value for one in related if one.file == now.file]
         return now.value not in (own[-1:] or [now.exported, *(one.value for one in related)])
 
-    def is_edit(self, now: Given) -> bool:
+    def is_edit(self, now: FileValue) -> bool:
         """As `is_new`, but an export's own value is no edit: it may have been written again."""
         return now.value != now.exported and self.is_new(now)
 
@@ -71,7 +71,7 @@ class History(msgspec.Struct, frozen=True):
         """The values that a file can go back to without undoing the market's change."""
         return self.in_force if self.in_force[-1:] == (present,) else (present,)
 
-    def after(self, now: Given, replaced: str | None) -> History:
+    def after(self, now: FileValue, replaced: str | None) -> KeyHistory:
         """With a file applied. `replaced` is the value before, if the file has changed it."""
         given, in_force = list(self.given), self.in_force
         if self.is_new(now):
@@ -81,10 +81,10 @@ class History(msgspec.Struct, frozen=True):
             given.remove(next((one for one in given if one not in last), given[0]))
         if replaced is not None:
             in_force = (*(x for x in self.since_move(replaced) if x != now.value), now.value)
-        return History(tuple(given), in_force[-HISTORY_MAX:])
+        return KeyHistory(tuple(given), in_force[-HISTORY_MAX:])
 
 
-Record = dict[str, History]
+Record = dict[str, KeyHistory]
 
 
 class ListingValues:
@@ -121,14 +121,14 @@ class ListingValues:
         if listed is None:
             self._refuse_former_symbol(symbol, given)
             self._new[symbol] = record | {
-                key: record.get(key, History()).after(now, None) for key, now in given.items()
+                key: record.get(key, KeyHistory()).after(now, None) for key, now in given.items()
             }
             return entry
         shown = dump(listed, Scale.of(listed)) | {VOLUME: decimal_of(volume, listed.qty_decimals)}
         values, movable = _listing_values(shown), self._movable(listed)
         kept, doubted = set(), set()
         for key, now in given.items():
-            history, present = record.get(key, History()), values.get(key, "0")
+            history, present = record.get(key, KeyHistory()), values.get(key, "0")
             related = history.related(now)
             is_first = not (now.exported or related)  # it may be older than the market's change
             is_edit = history.is_edit(now) and not (is_first and key in movable)
@@ -152,20 +152,20 @@ class ListingValues:
         for symbol, values in self._new.items():
             yield partial(self._client.put_record, NAMESPACE, symbol, msgspec.json.encode(values))
 
-    def _given(self, symbol: str, entry: Values) -> dict[str, Given]:
+    def _given(self, symbol: str, entry: Values) -> dict[str, FileValue]:
         pairs = (pair.partition(" ") for pair in self._exported.get(symbol, "").split(", "))
         exported = {key: value for key, _, value in pairs}
         absent = "none" if symbol in self._exported else ""
         return {
-            key: Given(self._file, exported.get(key, absent), value)
+            key: FileValue(self._file, exported.get(key, absent), value)
             for key, value in _listing_values(entry).items()
         }
 
-    def _refuse_former_symbol(self, symbol: str, given: Mapping[str, Given]) -> None:
+    def _refuse_former_symbol(self, symbol: str, given: Mapping[str, FileValue]) -> None:
         """An unchanged entry of a renamed instrument must not list a second one."""
         record = self._records.get(symbol, {})
         is_known = symbol in self._records or symbol in self._exported
-        is_edited = any(record.get(key, History()).is_edit(now) for key, now in given.items())
+        is_edited = any(record.get(key, KeyHistory()).is_edit(now) for key, now in given.items())
         if symbol in self._former_symbols and is_known and not is_edited:
             fix = (
                 "write its new symbol, without opening positions in it. "

@@ -17,21 +17,21 @@ from exchange.model.units import CASH_DECIMALS
 from exchange.model.venue.venue_settings import CASH_ACCOUNTS, TEMPLATE_ACCOUNT
 from exchange.model.versions.rules_version import RULES_10, RULES_11
 from exchange.rpc.translate.risk import account_limits_of, member_limits_of
-from exchange.venue.changes import REASON, Changes, Stage, check, existing, merged, table
+from exchange.venue.changes import REASON, ApplyStage, VenuePlan, check, existing, merged, table
 from exchange.venue.fields import FieldError, Values, dump, keys_of, units
 
 ACTIVE = "STANDING_ACTIVE"
 RESUMED = "opening balances that an earlier attempt or its approval booked are not booked again"
 
 
-def _add_account(changes: Changes, member: str, name: str) -> None:
+def _add_account(changes: VenuePlan, member: str, name: str) -> None:
     state = changes.state
     state.accounts[member, name] = pb.Account(member=member, name=name, standing=ACTIVE)
     if state.setting(CASH_ACCOUNTS):
         state.account_limits[member, name] = pb.AccountLimits(account_type="ACCOUNT_TYPE_CASH")
 
 
-def plan_member(changes: Changes, entry: Values) -> None:
+def plan_member(changes: VenuePlan, entry: Values) -> None:
     """Create or update a member with its order rates and fee tier. Raises FieldError."""
     state, client, entry = changes.state, changes.client, dict(entry)
     name = _name(entry.pop("name", ""), "name")
@@ -40,7 +40,7 @@ def plan_member(changes: Changes, entry: Values) -> None:
     if name not in state.members:
         state.members[name] = pb.Member(name=name, standing=ACTIVE)
         _add_account(changes, name, name)
-        changes.create(Stage.CREATE, "member", name, {}, partial(client.create_member, name))
+        changes.create(ApplyStage.CREATE, "member", name, {}, partial(client.create_member, name))
     old = state.members[name]
     if "lei" in own:
         named = merged(old, {"lei": own.pop("lei")})
@@ -57,7 +57,7 @@ def plan_member(changes: Changes, entry: Values) -> None:
     changes.update("limits", name, was, now, partial(client.set_member_limits, name, now))
 
 
-def plan_account(changes: Changes, entry: Values) -> None:
+def plan_account(changes: VenuePlan, entry: Values) -> None:
     """Create or update an account with its limits and opening balances. Raises FieldError."""
     state, client, entry = changes.state, changes.client, dict(entry)
     member = existing("member", _name(entry.pop("member", ""), "member"), state.members)
@@ -66,7 +66,9 @@ def plan_account(changes: Changes, entry: Values) -> None:
     changes.once("name", f"account {name}")
     if key not in state.accounts:
         _add_account(changes, *key)
-        changes.create(Stage.DEPENDENTS, "account", name, {}, partial(client.create_account, *key))
+        changes.create(
+            ApplyStage.DEPENDENTS, "account", name, {}, partial(client.create_account, *key)
+        )
     old = state.accounts[key]
     for switch, version, send in (
         ("independent", RULES_10, client.set_independent),
@@ -103,7 +105,7 @@ def plan_account(changes: Changes, entry: Values) -> None:
 
 
 def _plan_funding(
-    changes: Changes, account: pb.Account, kind: str, asset: str, value: object
+    changes: VenuePlan, account: pb.Account, kind: str, asset: str, value: object
 ) -> None:
     """Book an opening balance once, however often the file is applied and whatever is traded."""
     state, client, owner = changes.state, changes.client, (account.member, account.name)
@@ -140,10 +142,10 @@ def _plan_funding(
             await book(*owner, asset, amount, reason=reason, request_id=request_id)
         await client.put_record(FUNDING, key, f"{amount:f}".encode())
 
-    changes.create(Stage.FUNDING, kind, "/".join(owner), {asset: f"{amount:f}"}, send)
+    changes.create(ApplyStage.FUNDING, kind, "/".join(owner), {asset: f"{amount:f}"}, send)
 
 
-def plan_restriction(changes: Changes, entry: Values) -> None:
+def plan_restriction(changes: VenuePlan, entry: Values) -> None:
     """Add a row to the restricted list. Raises FieldError."""
     state, keys = changes.state, ("member", "account", "symbol")
     member, account, symbol = (str(entry.get(key, "")) for key in keys)
@@ -156,10 +158,10 @@ def plan_restriction(changes: Changes, entry: Values) -> None:
         state.restrictions.add(row)
         new = pb.Restriction(member=member, account=account, symbol=row[2])
         send = partial(changes.client.add_restriction, new, REASON)
-        changes.create(Stage.SETTINGS, "restriction", " ".join(filter(None, row)), {}, send)
+        changes.create(ApplyStage.SETTINGS, "restriction", " ".join(filter(None, row)), {}, send)
 
 
-def warn_of_mistakes(changes: Changes) -> None:
+def warn_of_mistakes(changes: VenuePlan) -> None:
     """Point out unlimited new accounts, near-duplicate members and unused currencies."""
     state = changes.state
     unlimited = [
@@ -187,7 +189,7 @@ def warn_of_mistakes(changes: Changes) -> None:
     changes.warnings += _misspelt_names(changes)
 
 
-def _misspelt_names(changes: Changes) -> Iterator[str]:
+def _misspelt_names(changes: VenuePlan) -> Iterator[str]:
     for row in changes.state.instruments.values():
         named = row.symbol.split("-")
         is_new_pair = row.base_asset and not row.instrument_id and row.symbol.count("-") == 1

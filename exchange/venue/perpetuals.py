@@ -16,14 +16,14 @@ from exchange.model.money.perpetual import DEFAULT_FUND_BUDGET, RATE_DECIMALS, P
 from exchange.model.notation.decimals import field_units
 from exchange.model.versions.rules_version import RULES_11
 from exchange.rpc.translate.perpetuals import AMOUNTS, changed_terms, describe_numbers
-from exchange.venue.changes import Changes, Stage, existing, merged
+from exchange.venue.changes import ApplyStage, VenuePlan, existing, merged
 from exchange.venue.fields import FieldError, Values, differences, dump
 from exchange.venue.risk import instrument_in
 
 _OF_RULES_11 = {"premium_period", "open_interest_cap", "fund_budget", "backstop"}
 
 
-def plan_perpetual(changes: Changes, entry: Values) -> None:
+def plan_perpetual(changes: VenuePlan, entry: Values) -> None:
     """Make a future a perpetual, or change its terms. Raises FieldError."""
     listed, state = instrument_in(changes, entry, "the perpetual"), changes.state
     symbol, old = listed.symbol, state.perpetuals.get(listed.symbol)
@@ -57,7 +57,7 @@ def plan_perpetual(changes: Changes, entry: Values) -> None:
     state.perpetuals[symbol], send = new, partial(_send, changes.client, new)
     if old is None:
         changes.create(
-            Stage.SETTINGS, "perpetual", symbol, dump(new, only={*entry} - {"symbol"}), send
+            ApplyStage.SETTINGS, "perpetual", symbol, dump(new, only={*entry} - {"symbol"}), send
         )
     else:
         changes.update("perpetual", symbol, old, new, send)
@@ -74,7 +74,7 @@ def _new_terms(
     return changed_terms(terms, given)
 
 
-def _fund(changes: Changes, terms: pb.PerpetualTerms, listed: pb.Instrument) -> tuple[str, str]:
+def _fund(changes: VenuePlan, terms: pb.PerpetualTerms, listed: pb.Instrument) -> tuple[str, str]:
     if not terms.insurance_member:
         raise FieldError({"insurance_member": "is required: the owner of the insurance fund"})
     member = existing("insurance_member", terms.insurance_member, changes.state.members)

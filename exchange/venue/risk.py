@@ -10,7 +10,7 @@ from exchange.model.money.valuation import PROTECTION_MAX_BP
 from exchange.model.versions.rules_version import RULES_11
 from exchange.rpc.translate.admin import instrument_of
 from exchange.rpc.translate.margin import margin_terms_of, matching_rules_of, runaway_limits_of
-from exchange.venue.changes import Change, Changes, Stage, check, existing, merged
+from exchange.venue.changes import ApplyStage, PlannedChange, VenuePlan, check, existing, merged
 from exchange.venue.fields import FieldError, Values, dump
 from exchange.venue.instruments import ANY_NAME
 
@@ -20,7 +20,7 @@ _OF_FUTURES = ("spread_group", "spread_initial_amount")
 _OF_PRO_RATA = ("top_order", "lead_member", "min_allocation_qty")
 
 
-def plan_margin(changes: Changes, entry: Values) -> None:
+def plan_margin(changes: VenuePlan, entry: Values) -> None:
     """Set an instrument's margin terms. Raises FieldError."""
     listed, state = instrument_in(changes, entry, "the margin"), changes.state
     old = state.margins.get(listed.symbol, pb.MarginTerms(symbol=listed.symbol))
@@ -40,7 +40,7 @@ def plan_margin(changes: Changes, entry: Values) -> None:
     changes.update("margin", listed.symbol, old, new, send)
 
 
-def plan_matching(changes: Changes, entry: Values) -> None:
+def plan_matching(changes: VenuePlan, entry: Values) -> None:
     """Set an instrument's matching rules. Raises FieldError."""
     listed = instrument_in(changes, entry, "the matching")
     entry = {key: value for key, value in entry.items() if key != "symbol"}
@@ -58,7 +58,7 @@ def plan_matching(changes: Changes, entry: Values) -> None:
     changes.update("matching", listed.symbol, old, new, send)
 
 
-def _plan_protection(changes: Changes, symbol: str, given: object) -> None:
+def _plan_protection(changes: VenuePlan, symbol: str, given: object) -> None:
     key = "protection_bp"
     changes.needs_rules(RULES_11, key)
     width = merged(pb.Valuation(), {key: given}).protection_bp
@@ -68,11 +68,13 @@ def _plan_protection(changes: Changes, symbol: str, given: object) -> None:
         raise FieldError({key: f"{symbol} is a perpetual; set price_band in its [[perpetuals]]"})
     if width != (former := changes.state.protections.get(symbol, "default")):
         send = partial(changes.client.set_price_protection, symbol, width)
-        change = Change(Stage.SETTINGS, "matching", symbol, {key: former}, {key: width}, send)
+        change = PlannedChange(
+            ApplyStage.SETTINGS, "matching", symbol, {key: former}, {key: width}, send
+        )
         changes.items.append(change)
 
 
-def plan_runaway(changes: Changes, entry: Values) -> None:
+def plan_runaway(changes: VenuePlan, entry: Values) -> None:
     """Set the runaway limits of a member or account in one currency. Raises FieldError."""
     state, entry = changes.state, dict(entry)
     changes.needs_rules_10("member")
@@ -93,7 +95,7 @@ def plan_runaway(changes: Changes, entry: Values) -> None:
     changes.update("runaway", name, old, new, partial(changes.client.set_runaway_limits, new))
 
 
-def instrument_in(changes: Changes, entry: Values, what: str) -> pb.Instrument:
+def instrument_in(changes: VenuePlan, entry: Values, what: str) -> pb.Instrument:
     """The instrument that an entry names, once in its section. Raises FieldError."""
     changes.needs_rules_10("symbol")
     symbol = str(entry.get("symbol", "")).strip().upper()

@@ -10,31 +10,31 @@ from exchange.files.documents import load
 from exchange.model.enums import AssetClass, InstrumentStatus
 from exchange.model.notation.spelling import choose
 from exchange.model.versions.rules_version import RULES_12
-from exchange.schedule.document import FORMAT, Document
+from exchange.schedule.document import FORMAT, ScheduleFile
 from exchange.schedule.faults import ScheduleFault
 from exchange.schedule.moments import show_moment
-from exchange.schedule.templates import Plan
+from exchange.schedule.templates import SchedulePlan
 from exchange.schedule.timeline import Sessions, present_and_future, would_change
 from exchange.schedule.validation import judge, still_to_come
-from exchange.venue.changes import Change, Changes, Stage, existing
-from exchange.venue.document import Schedule, Source
+from exchange.venue.changes import ApplyStage, PlannedChange, VenuePlan, existing
+from exchange.venue.document import LoadedVenueFile, Schedule
 from exchange.venue.fields import FieldError, Values, absolute
 from exchange.venue.state import DEFAULT_RULES
 
 
-def plan_schedules(changes: Changes, source: Source, now_ns: int) -> None:
+def plan_schedules(changes: VenuePlan, source: LoadedVenueFile, now_ns: int) -> None:
     """Set each instrument's schedule, of which the last matching entry wins, and the day ends."""
     taken: set[str] = set()
     ends: set[tuple[int, ...]] = set()
     for index, entry in reversed(list(enumerate(source.venue.schedules))):
         try:
-            document = Document(FORMAT, entry.zone, steps=entry.steps, sessions=entry.sessions)
+            document = ScheduleFile(FORMAT, entry.zone, steps=entry.steps, sessions=entry.sessions)
             if entry.file and (entry.steps or entry.sessions):
                 raise FieldError({"file": "cannot be combined with steps or sessions"})
             if entry.file in source.schedule_files:
                 document = source.schedule_files[entry.file]
             elif entry.file:
-                document = load(source.path.parent / entry.file, Document)
+                document = load(source.path.parent / entry.file, ScheduleFile)
             plan, sessions = _future(document, now_ns, changes.state.edition)
             if sessions:
                 changes.needs_rules(RULES_12, "sessions")
@@ -47,7 +47,7 @@ def plan_schedules(changes: Changes, source: Source, now_ns: int) -> None:
             source.complain("schedules", index, {"file" if entry.file else "steps": str(error)})
     try:
         if source.venue.day_ends is not None:
-            document = Document(FORMAT, day_ends=source.venue.day_ends)
+            document = ScheduleFile(FORMAT, day_ends=source.venue.day_ends)
             plan, _ = _future(document, now_ns, changes.state.edition)
             judge(plan)
             ends = {plan.day_ends_ns}
@@ -61,11 +61,11 @@ def plan_schedules(changes: Changes, source: Source, now_ns: int) -> None:
     for new in ends - {old}:
         send = partial(changes.client.set_day_ends, new)
         changes.items.append(
-            Change(Stage.SCHEDULES, "day_ends", "market", _span(old), _span(new), send)
+            PlannedChange(ApplyStage.SCHEDULES, "day_ends", "market", _span(old), _span(new), send)
         )
 
 
-def _future(document: Document, now_ns: int, edition: str) -> tuple[Plan, Sessions]:
+def _future(document: ScheduleFile, now_ns: int, edition: str) -> tuple[SchedulePlan, Sessions]:
     times = [step.at for step in document.steps]
     times += [session.at for session in document.sessions + document.template_sessions]
     for time in (*times, *(document.day_ends or ())):
@@ -75,10 +75,10 @@ def _future(document: Document, now_ns: int, edition: str) -> tuple[Plan, Sessio
 
 
 def _plan_steps(
-    changes: Changes,
+    changes: VenuePlan,
     entry: Schedule,
-    document: Document,
-    plan: Plan,
+    document: ScheduleFile,
+    plan: SchedulePlan,
     taken: set[str],
     *,
     sessions: Sessions,
@@ -130,7 +130,9 @@ def _plan_steps(
         before, after = (_span([step.ts_ns for step in steps]) for steps in (old_steps, plan.steps))
         if old_sessions or sessions:
             before["sessions"], after["sessions"] = len(old_sessions), len(sessions)
-        changes.items.append(Change(Stage.SCHEDULES, "schedule", name, before, after, send))
+        changes.items.append(
+            PlannedChange(ApplyStage.SCHEDULES, "schedule", name, before, after, send)
+        )
 
 
 def _span(times: Sequence[int]) -> Values:

@@ -26,7 +26,7 @@ from exchange.rpc.translate.sessions import session_of
 from exchange.schedule.document import document_of
 from exchange.schedule.moments import show_moment
 from exchange.schedule.session_entries import entries_of
-from exchange.schedule.templates import Plan
+from exchange.schedule.templates import SchedulePlan
 from exchange.schedule.timeline import Sessions
 from exchange.venue.document import Schedule, Venue
 from exchange.venue.fields import Scale, Values, differences, dump, plain
@@ -54,7 +54,7 @@ DEFAULT_RULES, DEFAULT_DARK = _defaults()
 
 
 @dataclass
-class State:
+class LiveSettings:
     """The current settings of a running exchange, to compare with a venue file or to export.
 
     `read_details` fills `rules` to `day_ends`, and `sessions`.
@@ -117,11 +117,11 @@ async def for_each(items: Iterable[T], work: Callable[[T], Awaitable[object]]) -
         raise errors[0]
 
 
-async def read_state(client: AsyncClient, reader: AsyncClient | None = None) -> State:
+async def read_state(client: AsyncClient, reader: AsyncClient | None = None) -> LiveSettings:
     """Read everything that the API lists in bulk. `reader` reads the records, if given."""
     reader = reader or client
     risk = await client.risk_settings()
-    state = State(
+    state = LiveSettings(
         instruments={row.symbol: row for row in await client.list_instruments()},
         members={row.name: row for row in await client.list_members()},
         accounts={(row.member, row.name): row for row in await client.list_accounts()},
@@ -148,7 +148,7 @@ async def read_state(client: AsyncClient, reader: AsyncClient | None = None) -> 
     return state
 
 
-async def _read_edition(client: AsyncClient, state: State) -> None:
+async def _read_edition(client: AsyncClient, state: LiveSettings) -> None:
     try:
         answer = await client.get_edition()
     except ClientError as error:
@@ -165,7 +165,7 @@ async def _read_edition(client: AsyncClient, state: State) -> None:
         state.overrides[BINANCE_STRICT] = decode_record(SETTINGS, strict.key, strict.value, bool)
 
 
-async def read_details(client: AsyncClient, state: State) -> None:
+async def read_details(client: AsyncClient, state: LiveSettings) -> None:
     """Add rules and schedules, which take two calls per instrument."""
     shared: dict[tuple[ScheduleStep, ...], tuple[ScheduleStep, ...]] = {}
     shared_sessions: dict[Sessions, Sessions] = {}
@@ -192,7 +192,7 @@ async def export(client: AsyncClient) -> Values:
     return {"format": venue.format, **msgspec.to_builtins(venue)}
 
 
-def venue_of(client: AsyncClient, state: State) -> Venue:
+def venue_of(client: AsyncClient, state: LiveSettings) -> Venue:
     """A state as a venue file. It has rules and schedules only after `read_details`."""
     venue = Venue(day_ends=[show_moment(ns) for ns in state.day_ends] or None)
     venue.edition = state.named_edition or None
@@ -217,7 +217,7 @@ def venue_of(client: AsyncClient, state: State) -> Venue:
     venue.schedules = [
         Schedule(
             symbols=symbols,
-            steps=document_of(Plan(steps, ()), "UTC").steps,
+            steps=document_of(SchedulePlan(steps, ()), "UTC").steps,
             sessions=entries_of(sessions, UTC),
         )
         for (steps, sessions), symbols in schedules.items()

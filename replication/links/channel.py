@@ -40,7 +40,7 @@ class ChannelClosed(Exception):
     """The connection of a link between two nodes has ended; the text says why."""
 
 
-class Channel:
+class LinkChannel:
     """One TCP connection between two nodes, with TLS in Python and a bounded send queue.
 
     It is not encrypted if `identity` is None.

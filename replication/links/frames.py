@@ -13,9 +13,9 @@ Frame (little-endian)
 
 | kind | name    | direction | body                                                       |
 |------|---------|-----------|------------------------------------------------------------|
-| 1    | HELLO   | dialer    | MessagePack `Hello`, first frame of a connection           |
-| 2    | WELCOME | acceptor  | MessagePack `Welcome`, the answer; frames flow from then on |
-| 3    | REFUSE  | acceptor  | MessagePack `Refusal`, then the connection is closed       |
+| 1    | HELLO   | dialer    | MessagePack `LinkHello`, first frame of a connection           |
+| 2    | WELCOME | acceptor  | MessagePack `LinkWelcome`, the answer; frames flow from then on |
+| 3    | REFUSE  | acceptor  | MessagePack `LinkRefusal`, then the connection is closed       |
 | 4    | PING    | both      | empty; sent when nothing else was                          |
 | 16   | DATA    | both      | the frame of the user of the link                          |
 """
@@ -49,7 +49,7 @@ class FrameError(Exception):
     """Bytes received on a replication link violate its framing, so it must be closed."""
 
 
-class Hello(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class LinkHello(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The dialer's first frame on a replication link, naming both nodes and the link's purpose.
 
     Attributes:
@@ -69,14 +69,14 @@ class Hello(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     boot: int
 
 
-class Welcome(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class LinkWelcome(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The frame with which the accepting node admits a replication link's connection."""
 
     node: str
     boot: int
 
 
-class Refusal(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class LinkRefusal(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The frame with which the accepting node refuses a replication link's connection."""
 
     why: str
@@ -91,31 +91,31 @@ def pack_frame(kind: int, body: bytes) -> bytes:
     return _HEAD.pack(len(body) + 1, crc32c_extend(_CRC_OF_KIND[kind], body), kind) + body
 
 
-def pack_greeting(kind: int, message: Hello | Welcome | Refusal) -> bytes:
+def pack_greeting(kind: int, message: LinkHello | LinkWelcome | LinkRefusal) -> bytes:
     """Build one of the three frames that open a connection."""
     return pack_frame(kind, msgspec.msgpack.encode(message))
 
 
-def unpack_hello(body: bytes) -> Hello:
+def unpack_hello(body: bytes) -> LinkHello:
     """Read a HELLO. Raises FrameError."""
     try:
-        return msgspec.msgpack.decode(body, type=Hello)
+        return msgspec.msgpack.decode(body, type=LinkHello)
     except msgspec.DecodeError as error:
         raise FrameError(f"HELLO cannot be read: {error}") from error
 
 
-def unpack_welcome(body: bytes) -> Welcome:
+def unpack_welcome(body: bytes) -> LinkWelcome:
     """Read a WELCOME. Raises FrameError."""
     try:
-        return msgspec.msgpack.decode(body, type=Welcome)
+        return msgspec.msgpack.decode(body, type=LinkWelcome)
     except msgspec.DecodeError as error:
         raise FrameError(f"WELCOME cannot be read: {error}") from error
 
 
-def unpack_refusal(body: bytes) -> Refusal:
+def unpack_refusal(body: bytes) -> LinkRefusal:
     """Read a REFUSE. Raises FrameError."""
     try:
-        return msgspec.msgpack.decode(body, type=Refusal)
+        return msgspec.msgpack.decode(body, type=LinkRefusal)
     except msgspec.DecodeError as error:
         raise FrameError(f"REFUSE cannot be read: {error}") from error
 

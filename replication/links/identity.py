@@ -13,12 +13,12 @@ from pathlib import Path
 from typing import Any, Final
 
 from replication.links.port import LinkError
-from replication.native_port import Wire
+from replication.native_port import NativeWire
 
 NODE_URI: Final = "node:"
 
-WiresOf = Callable[[Path, Path, Path], Callable[..., Wire]]
-"""Loads certificate, key and CA for native connections, as `exchange.native.loop.Wires`."""
+WiresOf = Callable[[Path, Path, Path], Callable[..., NativeWire]]
+"""Loads certificate, key and CA for native connections, as `exchange.native.loop.WireFactory`."""
 
 
 class LinkIdentity:

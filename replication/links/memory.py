@@ -64,7 +64,7 @@ class MemoryLinks:
         return {peer: self._network.state(self, peer) for peer in self.peer_names}
 
 
-class _Connection:
+class _SimulatedConnection:
     """A simulated connection between two nodes, with the frames in flight in both directions."""
 
     def __init__(self, ends: Mapping[str, MemoryLinks], generations: Mapping[str, int]) -> None:
@@ -97,7 +97,7 @@ class MemoryNetwork:
         self._retry_ns = retry_ns
         self._queue_bytes_max = queue_bytes_max
         self._links: dict[tuple[str, str], MemoryLinks] = {}
-        self._connections: dict[Pair, _Connection] = {}
+        self._connections: dict[Pair, _SimulatedConnection] = {}
         self._generations: collections.Counter[tuple[str, str, str]] = collections.Counter()
         self._not_before_ns: dict[Pair, int] = {}
         self._cut: set[Way] = set()
@@ -223,11 +223,13 @@ class MemoryNetwork:
                 for end, far in ((node, peer), (peer, node)):
                     self._generations[end, far, purpose] += 1
                     generations[end] = self._generations[end, far, purpose]
-                self._connections[pair] = _Connection({node: links, peer: other}, generations)
+                self._connections[pair] = _SimulatedConnection(
+                    {node: links, peer: other}, generations
+                )
                 links.handler.on_up(peer, generations[node])
                 other.handler.on_up(node, generations[peer])
 
-    def _move(self, pair: Pair, connection: _Connection) -> None:
+    def _move(self, pair: Pair, connection: _SimulatedConnection) -> None:
         for way in sorted(connection.under_way):
             if way in self._cut:
                 since_ns = connection.stalled_since_ns.setdefault(way, self.now_ns)
@@ -242,7 +244,7 @@ class MemoryNetwork:
                 if self._connections.get(pair) is not connection:
                     return  # the handler stopped its links
 
-    def _deliver(self, connection: _Connection, way: Way) -> None:
+    def _deliver(self, connection: _SimulatedConnection, way: Way) -> None:
         sender, receiver = way
         _, frame = connection.under_way[way].popleft()
         connection.bytes_under_way[way] -= len(frame)

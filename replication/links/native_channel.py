@@ -9,7 +9,7 @@ import time
 
 from replication.links.channel import ChannelClosed
 from replication.links.identity import LinkIdentity, names_of
-from replication.native_port import Wire
+from replication.native_port import NativeWire
 
 
 class NativeChannel:
@@ -19,7 +19,7 @@ class NativeChannel:
     the frames that the loop declines.
     """
 
-    def __init__(self, wire: Wire, identity: LinkIdentity) -> None:
+    def __init__(self, wire: NativeWire, identity: LinkIdentity) -> None:
         self.wire, self._identity = wire, identity
         self.send, self.close = wire.send, wire.close
         self._shown = b""

@@ -12,13 +12,13 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from replication.links.channel import Channel, ChannelClosed
+from replication.links.channel import ChannelClosed, LinkChannel
 from replication.links.frames import DATA, PING, FrameError, FrameReader, pack_frame
 from replication.links.native_channel import NativeChannel
 from replication.links.port import LinkHandler, LinkState
-from replication.native_port import Wire
+from replication.native_port import NativeWire
 
-AnyChannel = Channel | NativeChannel
+AnyChannel = LinkChannel | NativeChannel
 
 SUCCESSION_S: Final = 5.0
 """How long a new connection waits for the old one's handler to return."""
@@ -64,7 +64,7 @@ class PeerLink:
         self._sent_bytes += len(frame)
         return True
 
-    def wire(self, generation: int) -> Wire | None:
+    def wire(self, generation: int) -> NativeWire | None:
         """The connection of that generation, if it is the live one and native."""
         channel = self._channel
         return channel.wire if channel and generation == self._generation else None

@@ -29,7 +29,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from replication.links.channel import Channel, ChannelClosed
+from replication.links.channel import ChannelClosed, LinkChannel
 from replication.links.frames import (
     HELLO,
     LINK_PROTOCOL,
@@ -37,9 +37,9 @@ from replication.links.frames import (
     WELCOME,
     FrameError,
     FrameReader,
-    Hello,
-    Refusal,
-    Welcome,
+    LinkHello,
+    LinkRefusal,
+    LinkWelcome,
     cluster_hash,
     pack_greeting,
     unpack_hello,
@@ -56,7 +56,7 @@ from replication.links.port import (
     LinkHandler,
     LinkState,
 )
-from replication.native_port import Wire
+from replication.native_port import NativeWire
 
 GREETING_MAX: Final = 16
 """Most concurrent handshakes, which bounds the resources of unauthenticated clients."""
@@ -173,7 +173,7 @@ class TlsLinks:
         """Queue a frame without blocking; False if disconnected or over a size limit."""
         return self._peers[peer].send(frame)
 
-    def wire(self, peer: str, generation: int) -> Wire | None:
+    def wire(self, peer: str, generation: int) -> NativeWire | None:
         """A peer's connection for the native loop; None if it is gone."""
         return self._peers[peer].wire(generation)
 
@@ -208,12 +208,12 @@ class TlsLinks:
         """The state of each peer's link."""
         return {peer: link.state() for peer, link in self._peers.items()}
 
-    def accept(self, channel: AnyChannel, hello: Hello, reader: FrameReader) -> None:
+    def accept(self, channel: AnyChannel, hello: LinkHello, reader: FrameReader) -> None:
         """Serve an incoming connection until it ends. Raises Refused."""
         link = self._peers.get(hello.node)
         if link is None or self._stopping.is_set():
             raise Refused(f"no links for {self.purpose!r} with {hello.node!r} here")
-        welcome = pack_greeting(WELCOME, Welcome(self._settings.node, self._settings.boot))
+        welcome = pack_greeting(WELCOME, LinkWelcome(self._settings.node, self._settings.boot))
         try:
             link.carry(
                 channel,
@@ -268,7 +268,7 @@ class TlsLinks:
             names = channel.handshake(settings.greeting_s)
             if settings.identity is not None and link.peer not in names:
                 raise Refused(_other_name(link.peer, names))
-            hello = Hello(
+            hello = LinkHello(
                 protocol=LINK_PROTOCOL,
                 cluster=settings.pair_hash(link.peer),
                 node=settings.node,
@@ -372,7 +372,7 @@ class TlsEndpoint:
             limit = settings.queue_bytes_max
             wire = identity.wires(sock, server_side=server_side, queue_bytes=limit)
             return NativeChannel(wire, identity)
-        return Channel(
+        return LinkChannel(
             sock,
             settings.identity,
             server_side=server_side,
@@ -409,7 +409,7 @@ class TlsEndpoint:
             self._greeting.discard(sock)
             links.accept(channel, hello, reader)
         except Refused as refused:
-            channel.send(pack_greeting(REFUSE, Refusal(str(refused)[:1000])))
+            channel.send(pack_greeting(REFUSE, LinkRefusal(str(refused)[:1000])))
             self._linger(channel)
         except (OSError, FrameError, ChannelClosed):
             # An unauthenticated client, or a peer that gave up and records its own `problem`.
@@ -421,7 +421,7 @@ class TlsEndpoint:
             with self._open_lock:
                 self._open.discard(channel)
 
-    def _admit(self, hello: Hello, names: frozenset[str]) -> TlsLinks:
+    def _admit(self, hello: LinkHello, names: frozenset[str]) -> TlsLinks:
         settings = self._settings
         if hello.protocol != LINK_PROTOCOL:
             raise Refused(f"link protocol {hello.protocol}, {settings.node!r} has {LINK_PROTOCOL}")

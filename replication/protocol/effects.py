@@ -3,14 +3,14 @@
 The shell must keep these rules, which the types cannot express:
 
 1. Perform the effects of one input in order, those of an earlier input first.
-2. `Promise`, `Truncate`, `InstallSnapshot` and `NewGeneration` are barriers: each is
+2. `StorePromise`, `TruncateLog`, `InstallSnapshot` and `NewGeneration` are barriers: each is
    durable before any later effect is performed. The other effects may overlap with later ones.
-3. `Append`, `Truncate`, `StoreChunk` and `InstallSnapshot` go to the log's single
+3. `WriteEntries`, `TruncateLog`, `StoreChunk` and `InstallSnapshot` go to the log's single
    writer, in the order of their emission. The writer reports in the same order: `on_durable` after
    a flush, `on_truncated` after a truncation, and `on_installed` when a snapshot is in place.
 4. `CompareAndSet` runs in the background and must not delay sends. Its outcome arrives by
    `on_cas_result` and the new value by `on_register`, in either order.
-5. Nothing is performed after `Halt`, because the process stops (fail-stop).
+5. Nothing is performed after `HaltNode`, because the process stops (fail-stop).
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ class Effect(msgspec.Struct, frozen=True):
     """Base class of the I/O actions that the replication state machine asks its shell for."""
 
 
-class Send(Effect, frozen=True):
+class SendMessage(Effect, frozen=True):
     """Replication effect: send a message on a peer's live link, or drop it if there is none."""
 
     peer: str
     envelope: Envelope
 
 
-class Append(Effect, frozen=True):
+class WriteEntries(Effect, frozen=True):
     """Replication effect: write (index, entry) pairs to a follower's log.
 
     The shell reports `on_durable` after the flush.
@@ -52,7 +52,7 @@ class Append(Effect, frozen=True):
         return size
 
 
-class Truncate(Effect, frozen=True):
+class TruncateLog(Effect, frozen=True):
     """Replication effect: quarantine the log entries from `first_removed` on.
 
     It is a barrier. The shell reports `on_truncated`.
@@ -62,7 +62,7 @@ class Truncate(Effect, frozen=True):
     reason: str
 
 
-class Promise(Effect, frozen=True):
+class StorePromise(Effect, frozen=True):
     """Replication effect: persist the promise to reject epochs below `epoch`. A barrier."""
 
     epoch: int
@@ -92,7 +92,7 @@ class Committed(Effect, frozen=True):
     index: int
 
 
-class Role(Effect, frozen=True):
+class RoleChanged(Effect, frozen=True):
     """Replication effect: announce that this node's role, epoch or primary has changed.
 
     Attributes:
@@ -106,7 +106,7 @@ class Role(Effect, frozen=True):
     primary: str
 
 
-class Hold(Effect, frozen=True):
+class HoldSequencing(Effect, frozen=True):
     """Replication effect: suspend (`on`) or resume sequencing around a planned switch."""
 
     on: bool
@@ -163,7 +163,7 @@ class InstallSnapshot(Effect, frozen=True):
     common: int
 
 
-class Membership(Effect, frozen=True):
+class MembershipChanged(Effect, frozen=True):
     """Replication effect: record in the log a register change made under this leadership."""
 
     value: RegisterValue
@@ -179,7 +179,7 @@ class NewGeneration(Effect, frozen=True):
     value: RegisterValue
 
 
-class Answer(Effect, frozen=True):
+class AnswerOperator(Effect, frozen=True):
     """Replication effect: answer an operator's cluster request, such as a transfer or a fence.
 
     `is_open` means that the request timed out but may still take effect.
@@ -191,7 +191,7 @@ class Answer(Effect, frozen=True):
     is_open: bool = False
 
 
-class Alarm(Effect, frozen=True):
+class SetAlarm(Effect, frozen=True):
     """Replication effect: raise or update an operator alarm. An empty text clears it."""
 
     name: str
@@ -206,7 +206,7 @@ class CloseLink(Effect, frozen=True):
     why: str
 
 
-class Halt(Effect, frozen=True):
+class HaltNode(Effect, frozen=True):
     """Replication effect: stop the node's process (fail-stop)."""
 
     code: str

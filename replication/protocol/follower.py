@@ -12,7 +12,7 @@ It handles messages whose epoch has already been checked (`epoch_fencing.py`). R
 
 from __future__ import annotations
 
-from replication.protocol.effects import Append, Committed, Truncate
+from replication.protocol.effects import Committed, TruncateLog, WriteEntries
 from replication.protocol.messages import Ack, Heartbeat, Probe, ProbeReply, Sync
 from replication.protocol.messages import Append as AppendMessage
 from replication.protocol.node_state import NodeState
@@ -114,7 +114,7 @@ class Follower:
             f"not in the log of {state.primary!r}, primary of epoch {state.epoch}: "
             f"entries {last_kept + 1}..{tail.last_index} were never committed"
         )
-        state.out.append(Truncate(last_kept + 1, reason))
+        state.out.append(TruncateLog(last_kept + 1, reason))
         tail.cut(last_kept)
         return True
 
@@ -146,7 +146,7 @@ class Follower:
             indexed_entries.append((index, entry))
         if indexed_entries:
             self._raise_committed_known(message.committed)
-            state.out.append(Append(indexed_entries, self.committed_known))
+            state.out.append(WriteEntries(indexed_entries, self.committed_known))
         self.advance_commit(message.committed)
 
     def on_heartbeat(self, beat: Heartbeat, *, is_taking_snapshot: bool) -> None:

@@ -11,7 +11,7 @@ from enum import IntEnum
 from typing import Final, Protocol
 
 from replication.identity import DATA
-from replication.protocol.health import HealthWatch, is_much_slower
+from replication.protocol.health import HealthMonitor, is_much_slower
 from replication.protocol.messages import Health, TransferOffer
 from replication.protocol.node_state import NodeState
 from replication.protocol.timing import MS, NS_PER_S
@@ -54,7 +54,7 @@ REASONS: Final = {
 }
 
 
-class Leader(Protocol):
+class HandOverPrimary(Protocol):
     """The part of `Primary` that the automatic hand-over policy reads and sets."""
 
     is_stalled: bool
@@ -68,13 +68,13 @@ class Leader(Protocol):
         """The flushed index of each counted member that answers."""
 
 
-class HandOver:
+class HandOverPolicy:
     """Decides when an impaired primary hands the lead to a healthier standby (rule 16).
 
     One instance serves one leadership.
     """
 
-    def __init__(self, state: NodeState, leader: Leader, health: HealthWatch) -> None:
+    def __init__(self, state: NodeState, leader: HandOverPrimary, health: HealthMonitor) -> None:
         self._state = state
         self._primary = leader
         self._health = health

@@ -24,7 +24,7 @@ ALARM_NS: Final = 100 * MS
 """Flushes that stay above this raise an alarm even if no other disk is quicker."""
 
 
-class Vitals(NamedTuple):
+class HealthReadings(NamedTuple):
     """A node's own health measurements: flush times, disk space and contact with gateways.
 
     Attributes:
@@ -59,7 +59,7 @@ class _ReceivedReport(NamedTuple):
     report: Health
 
 
-class HealthWatch:
+class HealthMonitor:
     """Sends this node's health reports and, on a primary, evaluates those of the followers.
 
     It outlives a leadership.
@@ -74,7 +74,7 @@ class HealthWatch:
 
     def __init__(self, state: NodeState) -> None:
         self._state = state
-        self.own = Vitals()
+        self.own = HealthReadings()
         self.slow: dict[str, int] = {}
         self.rest_until_ns = 0
         self.rest_ns = 0
@@ -83,7 +83,7 @@ class HealthWatch:
         self._permitted_until_ns = 0
         self._reports: dict[str, _ReceivedReport] = {}
 
-    def on_vitals(self, vitals: Vitals) -> None:
+    def on_vitals(self, vitals: HealthReadings) -> None:
         """Record this node's measurements, update SLOW_DISK, and report to the primary."""
         state = self._state
         self.own = vitals

@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
+from replication.protocol.common_prefix import PrefixSearch
 from replication.protocol.effects import ReadChunk, ReadEntries
+from replication.protocol.follower_progress import FollowerProgress, Stage
 from replication.protocol.messages import (
     Ack,
     Append,
@@ -22,8 +24,6 @@ from replication.protocol.messages import (
     Sync,
 )
 from replication.protocol.node_state import NodeState
-from replication.protocol.prefix import PrefixSearch
-from replication.protocol.progress import Progress, Stage
 from storage.format import next_chain_digest
 
 APPEND_BYTES: Final = 1024 * 1024
@@ -50,7 +50,7 @@ _NO_COMMON_PREFIX: Final = -1
 """The value of `SnapshotOffer.common` when the two logs are not known to be equal anywhere."""
 
 
-class SnapshotFacts(NamedTuple):
+class SnapshotDescriptor(NamedTuple):
     """Describes the newest snapshot that can be sent to followers. `manifest` is opaque here."""
 
     log_index: int
@@ -66,14 +66,14 @@ class LogStream:
         limit: newest entry that this follower may get now.
     """
 
-    def __init__(self, state: NodeState, limit: Callable[[Progress], int]) -> None:
+    def __init__(self, state: NodeState, limit: Callable[[FollowerProgress], int]) -> None:
         self._state = state
         self._limit = limit
         self._last_sync_id = 0
-        self.snapshot: SnapshotFacts | None = None
+        self.snapshot: SnapshotDescriptor | None = None
         self.snapshot_gap = SNAPSHOT_GAP_ENTRIES
 
-    def begin(self, peer: Progress, hello: Hello) -> None:
+    def begin(self, peer: FollowerProgress, hello: Hello) -> None:
         """Look for the common prefix with a follower that said where its log ends."""
         state = self._state
         tail = state.tail
@@ -91,7 +91,7 @@ class LogStream:
         peer.search = PrefixSearch(low, high, hello.committed)
         state.send(peer.name, Probe(peer.search.asked))
 
-    def on_probe_reply(self, peer: Progress, reply: ProbeReply) -> None:
+    def on_probe_reply(self, peer: FollowerProgress, reply: ProbeReply) -> None:
         """Narrow the prefix search. When it ends, send a Sync or offer a snapshot."""
         state = self._state
         search = peer.search
@@ -111,7 +111,7 @@ class LogStream:
         else:
             self._sync_at(peer, common)
 
-    def on_ack(self, peer: Progress, ack: Ack) -> bool:
+    def on_ack(self, peer: FollowerProgress, ack: Ack) -> bool:
         """Record a follower's progress; False if its digest differs and it needs a new sync."""
         state = self._state
         peer.applied_index = ack.applied_index
@@ -133,7 +133,7 @@ class LogStream:
         peer.acknowledged(min(ack.durable_index, sent_index), state.now_ns)
         return True
 
-    def pump(self, peer: Progress) -> None:
+    def pump(self, peer: FollowerProgress) -> None:
         """Send what the follower lacks, as far as the window allows."""
         state = self._state
         tail = state.tail
@@ -155,7 +155,7 @@ class LogStream:
             entries = [record.entry for record in records]
             self._send_append(peer, entries, records[-1].digest)
 
-    def on_entries_read(self, peer: Progress, first: int, entries: list[bytes]) -> None:
+    def on_entries_read(self, peer: FollowerProgress, first: int, entries: list[bytes]) -> None:
         """Verify the entries that the shell has read from the journal, and send them."""
         if not peer.is_reading:
             return
@@ -179,7 +179,7 @@ class LogStream:
         self._send_append(peer, entries, digest)
         self.pump(peer)
 
-    def on_pull(self, peer: Progress, pull: SnapshotPull) -> None:
+    def on_pull(self, peer: FollowerProgress, pull: SnapshotPull) -> None:
         """Have the shell read the snapshot chunk that a follower requests."""
         if peer.stage is not Stage.SNAPSHOT or pull.sync_id != peer.sync_id:
             return
@@ -190,7 +190,7 @@ class LogStream:
             return
         self._state.out.append(ReadChunk(peer.name, peer.link, pull.log_index, pull.chunk))
 
-    def on_chunk_read(self, peer: Progress, read: ReadChunk, data: bytes | None) -> None:
+    def on_chunk_read(self, peer: FollowerProgress, read: ReadChunk, data: bytes | None) -> None:
         """Send the chunk that the shell has read, or offer a newer snapshot if it is gone."""
         if peer.stage is not Stage.SNAPSHOT:
             return
@@ -205,7 +205,7 @@ class LogStream:
             problem = f"chunk {read.chunk} of the snapshot at {read.log_index} is gone"
             state.alarm(alarm_name, f"{peer.name} needs a snapshot: {problem}, and none is newer")
 
-    def has_timed_out(self, peer: Progress) -> bool:
+    def has_timed_out(self, peer: FollowerProgress) -> bool:
         """Whether a sync or snapshot step has timed out and must restart."""
         state = self._state
         waited_ns = state.now_ns - peer.asked_ns
@@ -213,7 +213,7 @@ class LogStream:
         timeout_ns = retry_intervals * state.timing.retry
         return peer.stage is not Stage.STREAMING and waited_ns > timeout_ns
 
-    def _sync_at(self, peer: Progress, common: int) -> None:
+    def _sync_at(self, peer: FollowerProgress, common: int) -> None:
         """Start a sync after the common prefix, or offer a snapshot if that is needed or faster."""
         state = self._state
         if self._is_snapshot_faster(common):
@@ -244,7 +244,7 @@ class LogStream:
         snapshot_bytes = snapshot.chunk_count * SNAPSHOT_CHUNK_BYTES
         return tail.estimate_bytes(first, last) > max(snapshot_bytes, SNAPSHOT_GAP_BYTES)
 
-    def _offer_snapshot(self, peer: Progress, common: int) -> None:
+    def _offer_snapshot(self, peer: FollowerProgress, common: int) -> None:
         state = self._state
         snapshot = self.snapshot
         self._last_sync_id += 1
@@ -266,7 +266,9 @@ class LogStream:
         )
         state.send(peer.name, offer)
 
-    def _send_append(self, peer: Progress, entries: list[bytes], last_digest: bytes) -> None:
+    def _send_append(
+        self, peer: FollowerProgress, entries: list[bytes], last_digest: bytes
+    ) -> None:
         state = self._state
         prev_index = peer.next_index - 1
         prev_digest = state.tail.digest(prev_index)

@@ -5,12 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
-from replication.identity import DATA, DR, ClusterPlan, Identity, release_of
-from replication.protocol.effects import Alarm, ClearDoubt, Effect, Halt, Promise, Send
+from replication.identity import DATA, DR, ClusterPlan, ReplicaIdentity, release_of
+from replication.protocol.effects import (
+    ClearDoubt,
+    Effect,
+    HaltNode,
+    SendMessage,
+    SetAlarm,
+    StorePromise,
+)
+from replication.protocol.log_tail import JournalView, LogTail
 from replication.protocol.messages import SINCE_RELEASE, Body, Envelope, Hello, Message
-from replication.protocol.register_change import RegisterChange
-from replication.protocol.tail import LogView, Tail
-from replication.protocol.timing import Timing
+from replication.protocol.register_change import RegisterProposer
+from replication.protocol.timing import ReplicationTiming
 from replication.register import RegisterValue
 from storage.tail_doubt import TailDoubt
 
@@ -36,7 +43,7 @@ def never(_point: str) -> bool:
     return False
 
 
-class StoredFacts(NamedTuple):
+class StoredReplicaState(NamedTuple):
     """The promised epoch and commit index that a node had on disk when it started.
 
     Attributes:
@@ -48,7 +55,7 @@ class StoredFacts(NamedTuple):
     committed: int = 0
 
 
-class Link(NamedTuple):
+class LinkHandshake(NamedTuple):
     """The handshake state of the live replication link to one peer.
 
     Attributes:
@@ -77,32 +84,32 @@ class NodeState:
 
     def __init__(
         self,
-        identity: Identity,
+        identity: ReplicaIdentity,
         plan: ClusterPlan,
-        log: LogView,
-        stored: StoredFacts,
+        log: JournalView,
+        stored: StoredReplicaState,
         *,
-        timing: Timing,
+        timing: ReplicationTiming,
         now_ns: int,
         chance: Chance,
     ) -> None:
         self.me = identity
         self.cluster_hash = identity.cluster_hash
         self.plan = plan
-        self.tail = Tail(log)
+        self.tail = LogTail(log)
         self.timing = timing
         self.chance = chance
         self.now_ns = now_ns
         self.register = RegisterValue(identity.cluster_id, generation=identity.generation)
         self.register_known = False
         self.register_healthy = False
-        self.change = RegisterChange()
+        self.change = RegisterProposer()
         self.promised = stored.promised
         self.committed = min(stored.committed, self.tail.last_index)
         self.committed_reported = 0  # highest commit index that a peer or the register reported
         self.doubt: TailDoubt | None = None  # the log may have lost entries at its end
         self.applied_index = 0
-        self.links: dict[str, Link] = {}
+        self.links: dict[str, LinkHandshake] = {}
         self.boots_at_takeover: dict[str, int] = {}  # the peers' boot ids at the last takeover
         self.last_heard: dict[str, int] = {}  # the time of each peer's last message
         self.alarms: dict[str, str] = {}  # the text of each raised alarm, by name
@@ -179,14 +186,14 @@ class NodeState:
         if peer in self.links:
             generation = self.me.generation
             envelope = Envelope(self.cluster_hash, generation, self.epoch, self.primary, body)
-            self.out.append(Send(peer, envelope))
+            self.out.append(SendMessage(peer, envelope))
 
     def promise(self, epoch: int) -> None:
         """Promise to reject lower epochs. The promise is durable before any later effect."""
         self.recall("a new epoch")
         if epoch > self.promised:
             self.promised = epoch
-            self.out.append(Promise(epoch))
+            self.out.append(StorePromise(epoch))
 
     def clear_doubt(self) -> None:
         """Record that the log holds every committed entry that it ever had (rule 18)."""
@@ -204,7 +211,7 @@ class NodeState:
     def alarm(self, name: str, text: str) -> None:
         """Raise or update an alarm, or clear it with "". Only changes emit an effect."""
         if self.alarms.get(name, "") != text:
-            self.out.append(Alarm(name, text))
+            self.out.append(SetAlarm(name, text))
             if text:
                 self.alarms[name] = text
             else:
@@ -220,4 +227,4 @@ class NodeState:
         """Stop the node (fail-stop). Only the first reason is reported."""
         if not self.is_halted:
             self.is_halted = True
-            self.out.append(Halt(code, text))
+            self.out.append(HaltNode(code, text))

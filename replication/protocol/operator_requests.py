@@ -13,12 +13,12 @@ from collections import deque
 from typing import Final, NamedTuple
 
 from replication.identity import DATA
-from replication.protocol.effects import Answer, Hold
-from replication.protocol.membership import SINGLE_COPY_MODES
+from replication.protocol.effects import AnswerOperator, HoldSequencing
+from replication.protocol.follower_progress import Stage
+from replication.protocol.in_sync_set import SINGLE_COPY_MODES
 from replication.protocol.messages import TransferOffer
 from replication.protocol.node_state import NodeState
 from replication.protocol.primary import Primary
-from replication.protocol.progress import Stage
 
 OWN_REQUEST: Final = -1
 """The request number of a switch that the primary began by itself. It gets no answer."""
@@ -33,7 +33,7 @@ PROMOTED_STAYS: Final = (
 )
 
 
-class Request(NamedTuple):
+class ClusterRequest(NamedTuple):
     """An operator's queued cluster request: transfer, fence, unfence, degrade or set_mode."""
 
     number: int
@@ -43,12 +43,12 @@ class Request(NamedTuple):
     since_ns: int
 
 
-class OperatorRequests:
+class ClusterRequestQueue:
     """Queues and carries out operators' cluster requests, such as a planned switch or fence."""
 
     def __init__(self, state: NodeState) -> None:
         self._state = state
-        self._waiting: deque[Request] = deque()
+        self._waiting: deque[ClusterRequest] = deque()
         self._proposed_version = 0  # register version that the current request proposed
         self._refusal_suffix = ""  # the target's last refusal, as it is appended to the answer
         self.is_offered = False  # a TransferOffer is outstanding
@@ -59,7 +59,7 @@ class OperatorRequests:
         """Whether no request is queued or under way."""
         return not self._waiting
 
-    def ask(self, request: Request) -> None:
+    def ask(self, request: ClusterRequest) -> None:
         """Queue a request, or refuse it if REQUESTS_MAX are waiting."""
         if len(self._waiting) >= REQUESTS_MAX:
             self.answer(request.number, ok=False, text="too many requests wait")
@@ -68,7 +68,7 @@ class OperatorRequests:
 
     def hand_over(self, target: str) -> None:
         """Begin a planned switch that no operator asked for."""
-        self.ask(Request(OWN_REQUEST, "transfer", target, "", self._state.now_ns))
+        self.ask(ClusterRequest(OWN_REQUEST, "transfer", target, "", self._state.now_ns))
 
     def on_tick(self, primary: Primary | None) -> None:
         """Advance the oldest request, or fail it once it has timed out."""
@@ -128,7 +128,7 @@ class OperatorRequests:
             target_leads = primary == self.transfer_to
             self._finish(ok=target_leads, text=f"{primary or 'another node'} leads")
 
-    def _propose(self, request: Request, primary: Primary) -> None:
+    def _propose(self, request: ClusterRequest, primary: Primary) -> None:
         """Propose the register change that a request asks for, or refuse the request."""
         state = self._state
         register = state.register
@@ -167,7 +167,7 @@ class OperatorRequests:
             if name == state.me.name or not primary.is_silent(name)
         }
 
-    def _advance_transfer(self, request: Request, primary: Primary | None) -> None:
+    def _advance_transfer(self, request: ClusterRequest, primary: Primary | None) -> None:
         state = self._state
         target = request.subject
         timeout_ns = state.timing.transfer
@@ -194,7 +194,7 @@ class OperatorRequests:
             self._finish(ok=False, text=f"{target} is not a linked data node")
         else:
             self.transfer_to = target
-            state.out.append(Hold(on=True))
+            state.out.append(HoldSequencing(on=True))
             self._offer_lead(primary)
 
     def _offer_lead(self, primary: Primary) -> None:
@@ -219,7 +219,7 @@ class OperatorRequests:
         request = self._waiting.popleft()
         if self.transfer_to:
             self.transfer_to = ""
-            self._state.out.append(Hold(on=False))
+            self._state.out.append(HoldSequencing(on=False))
         self.is_offered = False
         self._refusal_suffix = ""
         self._proposed_version = 0
@@ -228,4 +228,4 @@ class OperatorRequests:
     def answer(self, number: int, *, ok: bool, text: str, is_open: bool = False) -> None:
         """Emit the answer to a request, unless the primary itself made the request."""
         if number != OWN_REQUEST:
-            self._state.out.append(Answer(number, ok, text, is_open))
+            self._state.out.append(AnswerOperator(number, ok, text, is_open))

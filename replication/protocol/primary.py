@@ -19,13 +19,13 @@ from typing import Final
 
 from replication.identity import ARBITER
 from replication.protocol.effects import Committed
-from replication.protocol.greeting import hello_of
-from replication.protocol.hand_over import HandOver
-from replication.protocol.health import HealthWatch
+from replication.protocol.follower_progress import FollowerProgress, Stage
+from replication.protocol.hand_over import HandOverPolicy
+from replication.protocol.handshake import build_hello
+from replication.protocol.health import HealthMonitor
 from replication.protocol.log_stream import LogStream
 from replication.protocol.messages import Ack, Heartbeat, Hello, ProbeReply, SnapshotPull
 from replication.protocol.node_state import NodeState
-from replication.protocol.progress import Progress, Stage
 
 LAZY_BYTES: Final = 1024 * 1024
 """Backlog at which an asynchronous follower is sent entries before the next tick.
@@ -46,13 +46,13 @@ class Primary:
         state: the node's shared state; `state.epoch` is the epoch won in the register.
     """
 
-    def __init__(self, state: NodeState, health: HealthWatch | None = None) -> None:
+    def __init__(self, state: NodeState, health: HealthMonitor | None = None) -> None:
         self._state = state
-        self._health = health or HealthWatch(state)
-        self._hand_over = HandOver(state, self, self._health)
+        self._health = health or HealthMonitor(state)
+        self._hand_over = HandOverPolicy(state, self, self._health)
         self.leadership_epoch = state.epoch
         self.inherited_index = state.tail.last_index  # this leadership's entries come after it
-        self.peers: dict[str, Progress] = {}
+        self.peers: dict[str, FollowerProgress] = {}
         self.stream = LogStream(state, self._send_limit)
         self.required_epoch = 0  # epoch needed to exceed a follower's promise
         self.is_stalled = False  # this node's disk has stopped flushing
@@ -76,7 +76,7 @@ class Primary:
 
     def ask_hello(self, peer: str, why: str) -> None:
         """Send a Hello that requests a reply."""
-        self._state.send(peer, hello_of(self._state, wants_reply=True, leads=True, why=why))
+        self._state.send(peer, build_hello(self._state, wants_reply=True, leads=True, why=why))
 
     def counted_members(self) -> list[str]:
         """The peers that a commit waits for: in-sync members and proposed ones."""
@@ -139,7 +139,7 @@ class Primary:
         """When the next heartbeats are due."""
         return min(map(self._heartbeat_due_ns, self.peers.values()), default=0)
 
-    def is_caught_up(self, peer: Progress) -> bool:
+    def is_caught_up(self, peer: FollowerProgress) -> bool:
         """Whether a follower has been sent every entry that it may currently receive."""
         return peer.stage is Stage.STREAMING and peer.next_index > self._send_limit(peer)
 
@@ -180,7 +180,7 @@ class Primary:
             return
         link = state.links[name]
         previous = self.peers.get(name)
-        peer = Progress(name, hello.kind, link.generation, hello, state.now_ns)
+        peer = FollowerProgress(name, hello.kind, link.generation, hello, state.now_ns)
         if previous is not None and hello.incarnation == previous.hello.incarnation:
             peer.progressed_ns = previous.progressed_ns
             peer.gets_uncommitted = previous.gets_uncommitted
@@ -360,7 +360,7 @@ class Primary:
         silent_since_ns = self._acked_ns.get(name, self._began_ns)
         return name not in state.links and state.now_ns - silent_since_ns > state.timing.suspect
 
-    def is_unresponsive(self, peer: Progress) -> bool:
+    def is_unresponsive(self, peer: FollowerProgress) -> bool:
         """Whether a connected follower has not answered, or not progressed, for `shrink`."""
         silent_since_ns = min(peer.heard_ns, peer.progressed_ns)
         return self._state.now_ns - silent_since_ns > self._state.timing.shrink
@@ -379,11 +379,11 @@ class Primary:
         elif state.now_ns - self._flush_progress_ns > state.timing.stall:
             self.is_stalled = True
 
-    def _send_limit(self, peer: Progress) -> int:
+    def _send_limit(self, peer: FollowerProgress) -> int:
         """The newest entry that a follower may receive (rule 7)."""
         return self._state.tail.last_index if peer.gets_uncommitted else self._state.committed
 
-    def _has_large_backlog(self, peer: Progress) -> bool:
+    def _has_large_backlog(self, peer: FollowerProgress) -> bool:
         """Whether a follower lacks LAZY_BYTES of committed entries, or an unknown amount."""
         tail = self._state.tail
         sent_bytes = tail.total_at(peer.next_index - 1)
@@ -392,7 +392,7 @@ class Primary:
             return True
         return committed_bytes - sent_bytes >= LAZY_BYTES
 
-    def _heartbeat_due_ns(self, peer: Progress) -> int:
+    def _heartbeat_due_ns(self, peer: FollowerProgress) -> int:
         """When a follower's next heartbeat is due.
 
         An Append also shows that this node leads, so it postpones the heartbeat. The delay is
@@ -403,7 +403,7 @@ class Primary:
         postponed_to_ns = min(peer.sent_ns, postponed_max_ns)
         return max(peer.beat_ns, postponed_to_ns) + interval_ns
 
-    def _send_heartbeat(self, peer: Progress) -> None:
+    def _send_heartbeat(self, peer: FollowerProgress) -> None:
         state = self._state
         peer.beat_ns = state.now_ns
         sent_index = peer.next_index - 1 if peer.stage is Stage.STREAMING else 0

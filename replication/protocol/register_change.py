@@ -15,7 +15,7 @@ from replication.protocol.effects import CompareAndSet
 from replication.register import RegisterValue
 
 
-class Pending(NamedTuple):
+class PendingRegisterChange(NamedTuple):
     """A proposed change of the consensus register whose outcome is not known yet.
 
     `what` describes it, and `asked_ns` is the time of the last attempt.
@@ -28,12 +28,12 @@ class Pending(NamedTuple):
     is_unknown: bool
 
 
-class RegisterChange:
+class RegisterProposer:
     """Issues a node's compare-and-sets on the consensus register, one at a time, with retries."""
 
     def __init__(self) -> None:
         self._last_token = 0
-        self.pending: Pending | None = None
+        self.pending: PendingRegisterChange | None = None
 
     def propose(
         self, old: RegisterValue, now_ns: int, what: str, **fields: object
@@ -43,7 +43,7 @@ class RegisterChange:
             raise ValueError(f"{what}: {self.pending.what} is still under way")
         new = msgspec.structs.replace(old, version=old.version + 1, **fields)
         self._last_token += 1
-        self.pending = Pending(self._last_token, new, what, now_ns, is_unknown=False)
+        self.pending = PendingRegisterChange(self._last_token, new, what, now_ns, is_unknown=False)
         return CompareAndSet(self._last_token, old.version, new)
 
     def record_outcome(self, token: int, *, is_unknown: bool) -> None:
@@ -67,7 +67,7 @@ class RegisterChange:
     def is_pending_token(self, token: int) -> bool:
         return self.pending is not None and self.pending.token == token
 
-    def settle(self, value: RegisterValue) -> tuple[Pending, bool] | None:
+    def settle(self, value: RegisterValue) -> tuple[PendingRegisterChange, bool] | None:
         """Return the pending change and whether it won, if `value` decides it."""
         pending = self.pending
         if pending is None or value.version < pending.new.version:

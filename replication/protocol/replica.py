@@ -2,7 +2,7 @@
 
 `Replica` owns the node's protocol state and passes each input to the current role. It uses no
 clock, thread, socket or disk: times are arguments, and the journal is read only through
-`LogView`. It is not thread-safe, so its shell holds one lock around each call. `effects.py`
+`JournalView`. It is not thread-safe, so its shell holds one lock around each call. `effects.py`
 lists the shell's duties.
 
     link, register, log writer, engine, operator  --inputs-->  Replica  --effects-->  shell
@@ -16,26 +16,32 @@ from collections.abc import Callable
 
 import msgspec
 
-from replication.identity import ARBITER, ClusterPlan, Identity, newest_rules
+from replication.identity import ARBITER, ClusterPlan, ReplicaIdentity, newest_rules
 from replication.protocol import messages as m
-from replication.protocol.digest_watch import DIGEST_EVERY, DigestWatch
-from replication.protocol.effects import Effect, ReadChunk, ReadEntries, Role
-from replication.protocol.grant import Grant, Grantor, Machine
-from replication.protocol.greeting import GENERATION_OLD
-from replication.protocol.health import Vitals
-from replication.protocol.log_stream import SNAPSHOT_GAP_ENTRIES, SnapshotFacts
-from replication.protocol.node_state import Chance, Link, NodeState, StoredFacts, never
-from replication.protocol.operator_requests import Request
-from replication.protocol.remote_copy import LossBound, loss_bound, promote, why_not_promoted
+from replication.protocol.digest_comparison import DIGEST_EVERY, DigestComparer
+from replication.protocol.disaster_recovery import LossBound, loss_bound, promote, why_not_promoted
+from replication.protocol.effects import Effect, ReadChunk, ReadEntries, RoleChanged
+from replication.protocol.handshake import GENERATION_OLD
+from replication.protocol.health import HealthReadings
+from replication.protocol.log_stream import SNAPSHOT_GAP_ENTRIES, SnapshotDescriptor
+from replication.protocol.log_tail import JournalView
+from replication.protocol.native_grant import GrantManager, NativeGrant, NativeLogMachine
+from replication.protocol.node_state import (
+    Chance,
+    LinkHandshake,
+    NodeState,
+    StoredReplicaState,
+    never,
+)
+from replication.protocol.operator_requests import ClusterRequest
 from replication.protocol.replica_status import ReplicaStatus, status_of
-from replication.protocol.rest import REST_MAX, rest_ns
-from replication.protocol.roles import OLD_GENERATION, Roles
-from replication.protocol.tail import LogView
-from replication.protocol.timing import Timing
+from replication.protocol.roles import OLD_GENERATION, RoleDispatcher
+from replication.protocol.tick_interval import REST_MAX, rest_ns
+from replication.protocol.timing import ReplicationTiming
 from replication.register import CasOutcome, RegisterValue
 from storage.tail_doubt import TailDoubt
 
-RESUMED_AFTER_TICKS = 2 * REST_MAX
+PAUSE_GAP_NS = 2 * REST_MAX
 """A longer gap between ticks, in ns, means that the process was paused."""
 
 RECENT_BYTES = 4 * 1024 * 1024
@@ -64,13 +70,13 @@ class Replica:
 
     def __init__(
         self,
-        identity: Identity,
+        identity: ReplicaIdentity,
         plan: ClusterPlan,
-        log: LogView,
-        stored: StoredFacts,
+        log: JournalView,
+        stored: StoredReplicaState,
         now_ns: int,
         *,
-        timing: Timing | None = None,
+        timing: ReplicationTiming | None = None,
         chance: Chance = never,
         digest_every: int = DIGEST_EVERY,
         snapshot_gap: int = SNAPSHOT_GAP_ENTRIES,
@@ -78,18 +84,24 @@ class Replica:
     ) -> None:
         self._newest_link_generation: dict[str, int] = {}
         state = NodeState(
-            identity, plan, log, stored, timing=timing or Timing(), now_ns=now_ns, chance=chance
+            identity,
+            plan,
+            log,
+            stored,
+            timing=timing or ReplicationTiming(),
+            now_ns=now_ns,
+            chance=chance,
         )
         state.epoch = stored.promised
         state.doubt = doubt
         self._state = state
-        self._roles = Roles(state, DigestWatch(state, digest_every), snapshot_gap)
-        self.grantor = Grantor(state, self._roles)
+        self._roles = RoleDispatcher(state, DigestComparer(state, digest_every), snapshot_gap)
+        self.grantor = GrantManager(state, self._roles)
         state.recall = self.grantor.recall
         self._last_tick_ns = now_ns
 
     @property
-    def role(self) -> Role:
+    def role(self) -> RoleChanged:
         """Role, leadership epoch and primary, as last announced."""
         return self._roles.role
 
@@ -198,7 +210,9 @@ class Replica:
         self._newest_link_generation[peer] = link
         if peer in state.links:
             self._roles.link_lost(peer)
-        state.links[peer] = Link(link, up_ns=state.now_ns, hello=None, hello_sent_ns=state.now_ns)
+        state.links[peer] = LinkHandshake(
+            link, up_ns=state.now_ns, hello=None, hello_sent_ns=state.now_ns
+        )
         self._roles.say_hello(peer, wants_reply=state.is_promoted, why="")
         return self._finish_input()
 
@@ -260,7 +274,7 @@ class Replica:
         state.is_clock_outvoted = is_outvoted
         return self._finish_input()
 
-    def on_vitals(self, now_ns: int, vitals: Vitals) -> list[Effect]:
+    def on_vitals(self, now_ns: int, vitals: HealthReadings) -> list[Effect]:
         """Record the shell's measurements (rules 16 and 17). Call every `health.REPORT_NS`."""
         self._begin_input_under_grant(now_ns)
         self._roles.health.on_vitals(vitals)
@@ -350,7 +364,7 @@ class Replica:
                 self._roles.primary.stream.on_chunk_read(progress, read, data)
         return self._finish_input()
 
-    def on_snapshot(self, now_ns: int, snapshot: SnapshotFacts) -> list[Effect]:
+    def on_snapshot(self, now_ns: int, snapshot: SnapshotDescriptor) -> list[Effect]:
         """Record a newly stored snapshot to offer to followers, and any pruning of the log."""
         state = self._begin_input_under_grant(now_ns)
         self._roles.snapshot = snapshot
@@ -412,7 +426,7 @@ class Replica:
         if state.is_halted:
             return self._finish_input()
         gap_ns = state.now_ns - self._last_tick_ns
-        if gap_ns > RESUMED_AFTER_TICKS:
+        if gap_ns > PAUSE_GAP_NS:
             roles.takeover.on_resume()
             if roles.primary is not None:
                 roles.primary.on_resume(gap_ns)
@@ -454,7 +468,7 @@ class Replica:
         names_other_primary = subject == state.register.primary and subject != state.me.name
         if verb == "fence" and not leads and names_other_primary:
             self._roles.takeover.force({subject: text})
-        self._roles.requests.ask(Request(number, verb, subject, text, state.now_ns))
+        self._roles.requests.ask(ClusterRequest(number, verb, subject, text, state.now_ns))
         self._roles.requests.on_tick(self._roles.primary)
         return self._finish_input()
 
@@ -482,7 +496,7 @@ class Replica:
             requests.answer(number, ok=True, text=f"generation {state.me.generation} begins")
         return self._finish_input()
 
-    def grant(self, now_ns: int, start: Callable[[Grant], Machine]) -> bool:
+    def grant(self, now_ns: int, start: Callable[[NativeGrant], NativeLogMachine]) -> bool:
         """Lend the steady state to the machine that `start` makes; False if that cannot be now.
 
         The shell must have performed all effects, and the log's writer must be idle.

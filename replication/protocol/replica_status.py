@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from replication.protocol.effects import Role
+from replication.protocol.disaster_recovery import LagMeter, ReplicationLag
+from replication.protocol.effects import RoleChanged
 from replication.protocol.node_state import NodeState
 from replication.protocol.primary import Primary
-from replication.protocol.remote_copy import Lag, LagMeter
 from replication.register import RegisterValue
 
 
@@ -32,7 +32,7 @@ class PeerStatus(NamedTuple):
     stage: str
     durable_index: int
     applied_index: int
-    lag: Lag | None
+    lag: ReplicationLag | None
     heard_ns_ago: int
     in_sync: bool
 
@@ -54,7 +54,7 @@ class ReplicaStatus(NamedTuple):
         peers: all other nodes, in the order of the plan.
     """
 
-    role: Role
+    role: RoleChanged
     epoch: int
     register: RegisterValue
     register_healthy: bool
@@ -68,7 +68,7 @@ class ReplicaStatus(NamedTuple):
 
 
 def status_of(
-    state: NodeState, role: Role, primary: Primary | None, lag: LagMeter, *, may_serve: bool
+    state: NodeState, role: RoleChanged, primary: Primary | None, lag: LagMeter, *, may_serve: bool
 ) -> ReplicaStatus:
     """Build the status of this node and its peers."""
     peers = []

@@ -5,28 +5,28 @@ from __future__ import annotations
 from replication.identity import DR, PROMOTED, REPLICA
 from replication.log_view import FENCED, JOINING, PRIMARY, STANDBY, STOPPED
 from replication.protocol import messages as m
-from replication.protocol.digest_watch import DigestWatch
-from replication.protocol.effects import CloseLink, Role
-from replication.protocol.fencing import Standing, standing
+from replication.protocol.digest_comparison import DigestComparer
+from replication.protocol.disaster_recovery import PROMOTION_EPOCHS, LagMeter
+from replication.protocol.effects import CloseLink, RoleChanged
+from replication.protocol.epoch_fencing import Standing, standing
 from replication.protocol.follower import Follower
-from replication.protocol.greeting import (
+from replication.protocol.handshake import (
     CODES,
     GENERATION_OLD,
     GIVEN_UP,
-    Refusal,
+    HelloRefusal,
+    build_hello,
+    check_hello,
     given_up,
-    hello_of,
-    judge,
 )
-from replication.protocol.health import HealthWatch
-from replication.protocol.log_stream import SnapshotFacts
-from replication.protocol.membership import Membership
-from replication.protocol.node_state import Link, NodeState
-from replication.protocol.operator_requests import OperatorRequests
+from replication.protocol.health import HealthMonitor
+from replication.protocol.in_sync_set import InSyncSetManager
+from replication.protocol.log_recovery import FetchResponder
+from replication.protocol.log_stream import SnapshotDescriptor
+from replication.protocol.node_state import LinkHandshake, NodeState
+from replication.protocol.operator_requests import ClusterRequestQueue
 from replication.protocol.primary import Primary
-from replication.protocol.recovery import Donor
-from replication.protocol.remote_copy import PROMOTION_EPOCHS, LagMeter
-from replication.protocol.snapshot_intake import SnapshotIntake
+from replication.protocol.snapshot_download import SnapshotDownloader
 from replication.protocol.takeover import Takeover
 from replication.register import RegisterValue
 
@@ -46,27 +46,27 @@ GIVEN_UP_HERE = (
 )
 
 
-class Roles:
+class RoleDispatcher:
     """Dispatches replication messages to a node's roles, and switches between those roles.
 
     `primary` and `membership` exist only while this node leads.
     """
 
-    def __init__(self, state: NodeState, digests: DigestWatch, snapshot_gap: int) -> None:
+    def __init__(self, state: NodeState, digests: DigestComparer, snapshot_gap: int) -> None:
         self.state = state
         self.follower = Follower(state)
         self.takeover = Takeover(state, self.follower)
-        self.intake = SnapshotIntake(state, self.follower)
-        self.donor = Donor(state, self.follower)
+        self.intake = SnapshotDownloader(state, self.follower)
+        self.donor = FetchResponder(state, self.follower)
         self.digests = digests
-        self.requests = OperatorRequests(state)
-        self.health = HealthWatch(state)
+        self.requests = ClusterRequestQueue(state)
+        self.health = HealthMonitor(state)
         self.lag = LagMeter(state)
         self.primary: Primary | None = None
-        self.membership: Membership | None = None
-        self.snapshot: SnapshotFacts | None = None
+        self.membership: InSyncSetManager | None = None
+        self.snapshot: SnapshotDescriptor | None = None
         self.snapshot_gap = snapshot_gap
-        self.role = Role("", 0, "")
+        self.role = RoleChanged("", 0, "")
         self.heard_primary_ns: int | None = None
         self.boots: dict[str, int] = {}  # each peer's current boot id
         self.old_boots: dict[str, set[int]] = {}  # each peer's earlier boot ids
@@ -98,18 +98,18 @@ class Roles:
             ):
                 self._on_follower_message(peer, body)
 
-    def role_now(self) -> Role:
+    def role_now(self) -> RoleChanged:
         """Derive this node's current role from its state."""
         state = self.state
         if state.is_halted:
-            return Role(STOPPED, state.epoch, state.primary)
+            return RoleChanged(STOPPED, state.epoch, state.primary)
         if self.primary is not None:
-            return Role(PRIMARY, self.primary.leadership_epoch, state.me.name)
+            return RoleChanged(PRIMARY, self.primary.leadership_epoch, state.me.name)
         if state.me.name in state.register.fenced:
-            return Role(FENCED, state.epoch, state.primary)
+            return RoleChanged(FENCED, state.epoch, state.primary)
         if state.me.kind in {DR, REPLICA}:
-            return Role(state.me.kind, state.epoch, state.primary)
-        return Role(STANDBY if state.is_in_sync else JOINING, state.epoch, state.primary)
+            return RoleChanged(state.me.kind, state.epoch, state.primary)
+        return RoleChanged(STANDBY if state.is_in_sync else JOINING, state.epoch, state.primary)
 
     def flushed(self) -> None:
         """Commit or acknowledge, after more of the log was flushed."""
@@ -122,7 +122,7 @@ class Roles:
         """Send a peer this node's identity and log position."""
         state = self.state
         leads = self.primary is not None
-        state.send(peer, hello_of(state, wants_reply=wants_reply, leads=leads, why=why))
+        state.send(peer, build_hello(state, wants_reply=wants_reply, leads=leads, why=why))
 
     def link_lost(self, peer: str) -> None:
         """Forget a peer's link, and notify the roles that used it."""
@@ -139,7 +139,7 @@ class Roles:
         state = self.state
         state.send(peer, m.Refused(code, text, state.promised))
         state.alarm(f"{code}_{peer}", text)
-        state.links[peer] = Link(
+        state.links[peer] = LinkHandshake(
             generation=link,
             up_ns=state.now_ns,
             hello=None,
@@ -167,7 +167,7 @@ class Roles:
                 state.links[peer] = link._replace(hello_sent_ns=state.now_ns)
                 self.say_hello(peer, wants_reply=True, why="no hello came")
 
-    def _awaits_hello(self, link: Link) -> bool:
+    def _awaits_hello(self, link: LinkHandshake) -> bool:
         # A promoted node needs a reply to its own Hello before it leads again (rule 13).
         needs_reply = self.state.is_promoted and self.primary is None
         return link.hello is None or (needs_reply and not link.is_answered)
@@ -212,7 +212,7 @@ class Roles:
         is_handled = self._handle_generation_conflict(peer, link, envelope, hello)
         if is_handled:
             return
-        refusal = judge(state, peer, envelope, hello)
+        refusal = check_hello(state, peer, envelope, hello)
         if refusal is None:
             refusal = self._check_duplicate_name(peer, hello)
         if refusal is not None:
@@ -239,14 +239,16 @@ class Roles:
         elif not hello.is_primary and self.primary is not None:
             self.primary.on_hello(peer, hello)
 
-    def _check_duplicate_name(self, peer: str, hello: m.Hello) -> Refusal | None:
+    def _check_duplicate_name(self, peer: str, hello: m.Hello) -> HelloRefusal | None:
         """Record a peer's boot id, and refuse the peer if it had that id before.
 
         Two processes under one name look like restarts that alternate between two boot ids.
         """
         old_boot_ids = self.old_boots.setdefault(peer, set())
         if hello.boot_id in old_boot_ids:
-            return Refusal("SAME_NAME", f"two nodes call themselves {peer!r}: stop one of them")
+            return HelloRefusal(
+                "SAME_NAME", f"two nodes call themselves {peer!r}: stop one of them"
+            )
         previous_boot_id = self.boots.get(peer, hello.boot_id)
         if previous_boot_id != hello.boot_id:
             old_boot_ids.add(previous_boot_id)
@@ -414,7 +416,7 @@ class Roles:
         self.primary = Primary(state, self.health)
         self.primary.stream.snapshot = self.snapshot
         self.primary.stream.snapshot_gap = self.snapshot_gap
-        self.membership = Membership(state, self.primary)
+        self.membership = InSyncSetManager(state, self.primary)
         self.role = self.role_now()
         state.out.append(self.role)  # The shell must learn of the role before any commit.
         self.membership.on_register_changed(state.register, "took over")

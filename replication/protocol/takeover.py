@@ -18,12 +18,12 @@ first, and the last primary wins a tie. The rest are staggered by node order, wi
 from __future__ import annotations
 
 from replication.identity import DATA, PROMOTED
+from replication.protocol.disaster_recovery import LOSS_EPOCHS
 from replication.protocol.follower import Follower
-from replication.protocol.leaderless import PATIENCE, why_nobody_leads
+from replication.protocol.log_recovery import LogRecovery
 from replication.protocol.messages import TransferOffer, TransferRefused
+from replication.protocol.no_primary_alarm import NO_PRIMARY_AFTER_NS, why_nobody_leads
 from replication.protocol.node_state import NodeState
-from replication.protocol.recovery import Recovery
-from replication.protocol.remote_copy import LOSS_EPOCHS
 
 
 class Takeover:
@@ -32,7 +32,7 @@ class Takeover:
     def __init__(self, state: NodeState, follower: Follower) -> None:
         self._state = state
         self._follower = follower
-        self.recovery = Recovery(state, follower)
+        self.recovery = LogRecovery(state, follower)
         self._started_ns = state.now_ns
         self._link_down_ns: int | None = None
         self._stale_since_ns: int | None = None
@@ -122,7 +122,7 @@ class Takeover:
     def _update_alarm(self) -> None:
         state = self._state
         silent_ns = state.now_ns - max(self._follower.heard_ns, self._started_ns)
-        text = why_nobody_leads(state, self.recovery) if silent_ns > PATIENCE else ""
+        text = why_nobody_leads(state, self.recovery) if silent_ns > NO_PRIMARY_AFTER_NS else ""
         state.alarm("NO_PRIMARY", text)
 
     def _take_over_if_due(self) -> None:

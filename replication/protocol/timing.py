@@ -12,7 +12,7 @@ MS: Final = 1_000_000
 NS_PER_S: Final = 1_000 * MS
 
 
-class Timing(msgspec.Struct, frozen=True):
+class ReplicationTiming(msgspec.Struct, frozen=True):
     """The replication protocol's intervals and timeouts, in nanoseconds.
 
     Attributes:

@@ -21,7 +21,7 @@ from pysyncobj import SyncObj, SyncObjConf
 from pysyncobj.journal import Journal
 
 from replication.raft.journal import RaftHalted, RaftJournal
-from replication.raft.lead import Wish
+from replication.raft.lead import LeadershipRequestPacer
 from replication.raft.transport import REGULAR, RaftTransport
 
 BATCH_BYTES: Final = 16 * 1024 * 1024
@@ -61,7 +61,7 @@ class VoterSettings:
     batch_bytes: int = BATCH_BYTES
 
 
-class _Voter(SyncObj):  # type: ignore[misc]  # pysyncobj is untyped
+class _BytesSyncObj(SyncObj):  # type: ignore[misc]  # pysyncobj is untyped
     """pysyncobj's `SyncObj`, changed to apply commands as bytes and never to compact its log.
 
     The register's state lives outside of it.
@@ -104,7 +104,7 @@ class RaftCore:
         self._settings = settings
         self._journal = journal
         self._preferred = settings.preferred if settings.preferred in settings.voters else ""
-        self._wish = Wish(self.now())
+        self._wish = LeadershipRequestPacer(self.now())
         others = tuple(name for name in settings.voters if name != settings.node)
         self._transport = RaftTransport(
             journal,
@@ -115,7 +115,7 @@ class RaftCore:
             now=self.now,
         )
         nodes = self._transport.nodes
-        self._raft = _Voter(
+        self._raft = _BytesSyncObj(
             nodes[settings.node],
             [nodes[name] for name in others],
             conf=self._configuration(),

@@ -75,7 +75,7 @@ def read_stored(path: Path) -> bytes:
         return bytes(path.stat().st_size)
 
 
-class DiskFile:
+class MirroredDiskFile:
     """The Raft journal's file and its mirror on disk. Raises OSError if they cannot be opened."""
 
     def __init__(self, path: Path) -> None:

@@ -32,14 +32,14 @@ LINKED_S: Final = 2.0
 """How long the preferred voter must be fully connected before each request for leadership."""
 
 
-def patience_s(node: str, voters: Iterable[str], preferred: str) -> tuple[float, float]:
+def election_timeout_s(node: str, voters: Iterable[str], preferred: str) -> tuple[float, float]:
     """A voter's minimum and maximum election timeout."""
     if node == preferred:
         return PREFERRED_S
     return OTHERS_S[sorted(set(voters) - {preferred}).index(node)]
 
 
-class _Asked(NamedTuple):
+class _IgnoredVoteRequest(NamedTuple):
     """A Raft vote request that was ignored: its time, the live leader's term and its own term."""
 
     at_s: float
@@ -47,11 +47,11 @@ class _Asked(NamedTuple):
     term: int
 
 
-class LeftOut:
+class CutOffCandidateDetector:
     """Detects a Raft candidate that the current leader cannot reach."""
 
     def __init__(self) -> None:
-        self._asked: _Asked | None = None
+        self._asked: _IgnoredVoteRequest | None = None
 
     def ignored(self, now_s: float, led_term: int, term: int) -> None:
         """Record a vote request for `term`, ignored because `led_term` has a live leader."""
@@ -59,7 +59,7 @@ class LeftOut:
         if known is not None and known.led_term == led_term:
             self._asked = known._replace(term=max(term, known.term))
         else:
-            self._asked = _Asked(now_s, led_term, term)
+            self._asked = _IgnoredVoteRequest(now_s, led_term, term)
 
     def term_to_pass(self, own_term: int, leader_heard_s: float) -> int | None:
         """The cut-off candidate's term, if this voter should now stand above it; else None."""
@@ -72,7 +72,7 @@ class LeftOut:
         return None
 
 
-class Wish:
+class LeadershipRequestPacer:
     """Paces the preferred Raft voter's requests to get the leadership back."""
 
     def __init__(self, now_s: float) -> None:

@@ -18,7 +18,7 @@ Number = Annotated[int, msgspec.Meta(ge=0, le=(1 << 63) - 1)]
 Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
 
 
-class Message(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
+class RaftMessage(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
     """Base class of Raft messages."""
 
 
@@ -32,7 +32,7 @@ class WireEntry(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fie
     command: Annotated[bytes, msgspec.Meta(min_length=1)]
 
 
-class Greeting(Message, frozen=True, tag=1):
+class VoterGreeting(RaftMessage, frozen=True, tag=1):
     """The first Raft message in each direction: a voter's process, journal and log position.
 
     Attributes:
@@ -60,7 +60,7 @@ class Greeting(Message, frozen=True, tag=1):
     seen_index: Number = 0
 
 
-class RequestVote(Message, frozen=True, tag=2):
+class RequestVote(RaftMessage, frozen=True, tag=2):
     """Raft's RequestVote message: a candidate asks for a vote in `term`."""
 
     to_boot: Number
@@ -69,14 +69,14 @@ class RequestVote(Message, frozen=True, tag=2):
     last_term: Number
 
 
-class Vote(Message, frozen=True, tag=3):
+class Vote(RaftMessage, frozen=True, tag=3):
     """The Raft message that grants a vote. Refusals are not sent."""
 
     to_boot: Number
     term: Number
 
 
-class Append(Message, frozen=True, tag=4):
+class AppendEntries(RaftMessage, frozen=True, tag=4):
     """Raft AppendEntries; without entries a heartbeat. Entries follow `prev_index` gaplessly."""
 
     to_boot: Number
@@ -87,7 +87,7 @@ class Append(Message, frozen=True, tag=4):
     entries: Annotated[tuple[WireEntry, ...], msgspec.Meta(max_length=ENTRIES_IN_MESSAGE_MAX)]
 
 
-class Progress(Message, frozen=True, tag=5):
+class AppendEntriesReply(RaftMessage, frozen=True, tag=5):
     """A Raft follower's reply to AppendEntries.
 
     Attributes:
@@ -104,21 +104,21 @@ class Progress(Message, frozen=True, tag=5):
     is_matched: bool
 
 
-class Submit(Message, frozen=True, tag=6):
+class SubmitCommand(RaftMessage, frozen=True, tag=6):
     """The Raft message that forwards a register command to the leader, for its log."""
 
     to_boot: Number
     command: Annotated[bytes, msgspec.Meta(min_length=1)]
 
 
-class TimeoutNow(Message, frozen=True, tag=7):
+class TimeoutNow(RaftMessage, frozen=True, tag=7):
     """The Raft message with which the leader asks a voter to stand for election at once."""
 
     to_boot: Number
     term: Number
 
 
-class WantLead(Message, frozen=True, tag=8):
+class RequestLeadership(RaftMessage, frozen=True, tag=8):
     """The Raft message with which the preferred voter asks the leader for a TimeoutNow.
 
     It is sent once that voter reaches all others.
@@ -127,7 +127,16 @@ class WantLead(Message, frozen=True, tag=8):
     to_boot: Number
 
 
-AnyMessage = Greeting | RequestVote | Vote | Append | Progress | Submit | TimeoutNow | WantLead
+AnyMessage = (
+    VoterGreeting
+    | RequestVote
+    | Vote
+    | AppendEntries
+    | AppendEntriesReply
+    | SubmitCommand
+    | TimeoutNow
+    | RequestLeadership
+)
 
 _DECODER: msgspec.msgpack.Decoder[AnyMessage] = msgspec.msgpack.Decoder(AnyMessage)
 

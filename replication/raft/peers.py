@@ -22,11 +22,11 @@ from replication.raft.journal import FRESH, ON_PROBATION, RaftJournal
 from replication.raft.messages import (
     RAFT_PROTOCOL,
     AnyMessage,
-    Append,
-    Greeting,
-    Progress,
+    AppendEntries,
+    AppendEntriesReply,
     RequestVote,
     Vote,
+    VoterGreeting,
 )
 
 
@@ -51,12 +51,12 @@ class RaftPeers:
         self._terms: dict[str, int] = {}
         self._told: dict[str, int] = {}  # own standing in the last greeting
 
-    def greeting_for(self, peer: str) -> Greeting:
+    def greeting_for(self, peer: str) -> VoterGreeting:
         """Flush the journal and build the greeting for a peer."""
         self._journal.sync()
         self._told[peer] = self._journal.standing
         seen_term, seen_index = self._journal.seen_of(peer)
-        return Greeting(
+        return VoterGreeting(
             RAFT_PROTOCOL,
             self.own_boot,
             self._journal.store_id,
@@ -73,11 +73,11 @@ class RaftPeers:
         """Whether our last greeting to this peer announced probation."""
         return self._told.get(peer) == ON_PROBATION
 
-    def is_stranger_to(self, greeting: Greeting) -> bool:
+    def is_stranger_to(self, greeting: VoterGreeting) -> bool:
         """Whether the sender remembers a different store id for this voter."""
         return greeting.remembered not in {0, self._journal.store_id}
 
-    def has_forgotten(self, greeting: Greeting) -> bool:
+    def has_forgotten(self, greeting: VoterGreeting) -> bool:
         """Whether the sender remembers this journal at a later position, implying a restore."""
         journal = self._journal
         seen = (greeting.seen_term, greeting.seen_index)
@@ -87,9 +87,9 @@ class RaftPeers:
     def heard(self, peer: str, message: AnyMessage) -> None:
         """Record the term and log position that a peer's message reveals."""
         match message:
-            case Append():
+            case AppendEntries():
                 told = (message.term, message.prev_index + len(message.entries))
-            case Progress():
+            case AppendEntriesReply():
                 told = (message.term, message.next_index - 1 if message.is_matched else 0)
             case RequestVote() | Vote():
                 told = (message.term, 0)
@@ -112,7 +112,7 @@ class RaftPeers:
         """The connection ended; whether its voter had been admitted."""
         return self._boots.pop(peer, None) is not None
 
-    def admit(self, peer: str, greeting: Greeting) -> bool:
+    def admit(self, peer: str, greeting: VoterGreeting) -> bool:
         """Validate a greeting. On True, the resulting journal changes are durable."""
         if greeting.protocol != RAFT_PROTOCOL:
             self.problems[peer] = f"{peer} speaks register protocol {greeting.protocol}"

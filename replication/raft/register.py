@@ -39,8 +39,14 @@ from replication.links.port import Links
 from replication.raft.core import RaftCore, VoterSettings
 from replication.raft.file import JournalFile
 from replication.raft.journal import RaftJournal
-from replication.raft.lead import patience_s
-from replication.raft.state import Applied, Change, RegisterState, pack_change, unpack_change
+from replication.raft.lead import election_timeout_s
+from replication.raft.state import (
+    RegisterCommand,
+    RegisterCommandResult,
+    RegisterState,
+    pack_change,
+    unpack_change,
+)
 from replication.register import (
     CasOutcome,
     OutcomeUnknown,
@@ -129,7 +135,7 @@ class RaftRegister:
             settings.node,
             settings.voters,
             settings.boot,
-            patience_s(settings.node, settings.voters, settings.preferred),
+            election_timeout_s(settings.node, settings.voters, settings.preferred),
             settings.preferred,
         )
         self._core = RaftCore(
@@ -205,7 +211,9 @@ class RaftRegister:
             is_open = not (self._halted or self._closing.is_set())
             if is_open:  # `_run` answers every queued proposal when it exits
                 self._number += 1
-                change = Change(settings.node, settings.boot, self._number, expected_version, new)
+                change = RegisterCommand(
+                    settings.node, settings.boot, self._number, expected_version, new
+                )
                 command = pack_change(change)
                 self._queue.append(_Proposal(self._number, command, deadline, on_outcome))
                 self._is_asked = True
@@ -343,7 +351,7 @@ class RaftRegister:
             for on_change in self._watchers:
                 on_change(value)
 
-    def _settle(self, applied: Applied) -> None:
+    def _settle(self, applied: RegisterCommandResult) -> None:
         settings = self._settings
         if (applied.origin, applied.boot) != (settings.node, settings.boot):
             return

@@ -20,7 +20,7 @@ COMMAND_BYTES_MAX: Final = 64 * 1024
 """Far above a register value; an entry always fits one message, as pysyncobj needs it."""
 
 
-class Change(msgspec.Struct, frozen=True, forbid_unknown_fields=True, array_like=True):
+class RegisterCommand(msgspec.Struct, frozen=True, forbid_unknown_fields=True, array_like=True):
     """The Raft register's only command: a compare-and-set, or a read barrier.
 
     Attributes:
@@ -38,7 +38,7 @@ class Change(msgspec.Struct, frozen=True, forbid_unknown_fields=True, array_like
     value: RegisterValue | None
 
 
-class Applied(msgspec.Struct, frozen=True):
+class RegisterCommandResult(msgspec.Struct, frozen=True):
     """The result of applying a Raft register command. Watchers are notified if `is_changed`."""
 
     origin: str
@@ -48,15 +48,15 @@ class Applied(msgspec.Struct, frozen=True):
     is_changed: bool
 
 
-def pack_change(change: Change) -> bytes:
+def pack_change(change: RegisterCommand) -> bytes:
     return msgspec.msgpack.encode(change)
 
 
-def unpack_change(command: bytes) -> Change:
+def unpack_change(command: bytes) -> RegisterCommand:
     """Read a command. Raises msgspec.DecodeError."""
     if len(command) > COMMAND_BYTES_MAX:
         raise msgspec.DecodeError(f"command of {len(command)} bytes, at most {COMMAND_BYTES_MAX}")
-    return msgspec.msgpack.decode(command, type=Change)
+    return msgspec.msgpack.decode(command, type=RegisterCommand)
 
 
 class RegisterState:
@@ -69,7 +69,7 @@ class RegisterState:
         self.value = initial
         self._seen: dict[str, tuple[int, int]] = {}
 
-    def apply(self, command: bytes) -> Applied | None:
+    def apply(self, command: bytes) -> RegisterCommandResult | None:
         """Apply a committed command; None for one that was applied before."""
         change = unpack_change(command)
         boot, number = self._seen.get(change.origin, (0, -1))
@@ -89,5 +89,7 @@ class RegisterState:
         self.value = new
         return self._applied(change, CasOutcome.WON, is_changed=True)
 
-    def _applied(self, change: Change, outcome: CasOutcome, *, is_changed: bool) -> Applied:
-        return Applied(change.origin, change.boot, change.number, outcome, is_changed)
+    def _applied(
+        self, change: RegisterCommand, outcome: CasOutcome, *, is_changed: bool
+    ) -> RegisterCommandResult:
+        return RegisterCommandResult(change.origin, change.boot, change.number, outcome, is_changed)

@@ -39,17 +39,17 @@ from pysyncobj.node import Node
 from pysyncobj.transport import Transport
 
 from replication.raft.journal import LEVEL, RaftJournal
-from replication.raft.lead import LeftOut
+from replication.raft.lead import CutOffCandidateDetector
 from replication.raft.messages import (
     AnyMessage,
-    Append,
-    Greeting,
-    Progress,
+    AppendEntries,
+    AppendEntriesReply,
+    RequestLeadership,
     RequestVote,
-    Submit,
+    SubmitCommand,
     TimeoutNow,
     Vote,
-    WantLead,
+    VoterGreeting,
     WireEntry,
     pack_message,
     unpack_message,
@@ -110,7 +110,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
         self.answered_s: dict[str, float] = {}
         self.matched: dict[str, int] = {}
         self.linked_since_s: dict[str, float] = {}
-        self.left_out = LeftOut()
+        self.left_out = CutOffCandidateDetector()
         self.wants_lead = ""  # the voter that asked for the lead last
         self.dropped = 0
 
@@ -134,7 +134,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
         except msgspec.DecodeError as error:
             self._refuse(peer, f"{peer} sent a malformed message: {error}")
             return
-        if isinstance(message, Greeting):
+        if isinstance(message, VoterGreeting):
             self._on_greeting(peer, message)
         elif self.peers.boot_of(peer) is None or message.to_boot != self.peers.own_boot:
             self.dropped += 1
@@ -145,7 +145,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
         """Ask the leader to hand the leadership to this voter."""
         boot = self.peers.boot_of(leader)
         if boot is not None:
-            self._send(leader, pack_message(WantLead(boot)))
+            self._send(leader, pack_message(RequestLeadership(boot)))
 
     def pass_term(self, term: int) -> None:
         """Adopt a newer term, with no vote cast and no known leader."""
@@ -171,12 +171,16 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
             case "append_entries" if message.get("prevLogIdx") is not None:
                 entries = tuple(WireEntry(term, command) for command, _, term in message["entries"])
                 previous = (message["prevLogIdx"], message["prevLogTerm"])
-                return Append(boot, message["term"], message["commit_index"], *previous, entries)
+                return AppendEntries(
+                    boot, message["term"], message["commit_index"], *previous, entries
+                )
             case "next_node_idx":
                 answer = self._answer_index
                 index = message["next_node_idx"] if answer is None else answer
                 is_reset, is_matched = message["reset"], message["success"]
-                return Progress(boot, self._raft.raftCurrentTerm, index, is_reset, is_matched)
+                return AppendEntriesReply(
+                    boot, self._raft.raftCurrentTerm, index, is_reset, is_matched
+                )
             case "request_vote" if not self._journal.is_on_probation:
                 last = (message["last_log_index"], message["last_log_term"])
                 return RequestVote(boot, message["term"], *last)
@@ -185,7 +189,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
             case "request_vote" | "response_vote":
                 return None
             case "apply_command":
-                return Submit(boot, message["command"])
+                return SubmitCommand(boot, message["command"])
             case "timeout_now":
                 return TimeoutNow(boot, message["term"])
             case other:
@@ -193,7 +197,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
 
     # what comes in
 
-    def _on_greeting(self, peer: str, greeting: Greeting) -> None:
+    def _on_greeting(self, peer: str, greeting: VoterGreeting) -> None:
         self.on_down(peer)
         if self.peers.admit(peer, greeting):
             if self._journal.is_on_probation != self.peers.told_probation(peer):
@@ -222,20 +226,20 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
                 if message.term == term and self._votes.get(peer, -1) < term:
                     self._votes[peer] = term
                     self._onMessageReceived(node, {"type": "response_vote", "term": term})
-            case Append():
+            case AppendEntries():
                 if message.term >= term:
                     self._on_append(peer, node, message)
-            case Progress():
+            case AppendEntriesReply():
                 if is_leader and message.term == term:
                     self._on_progress(peer, node, message)
-            case Submit():
+            case SubmitCommand():
                 self._on_submit(peer, node, message, is_leader=is_leader)
             case TimeoutNow():
                 if message.term == term and not self._journal.is_on_probation:
                     self._onMessageReceived(node, {"type": "timeout_now", "term": term})
-            case WantLead():
+            case RequestLeadership():
                 self.wants_lead = peer
-            case Greeting():
+            case VoterGreeting():
                 raise AssertionError("greetings are taken before")
 
     def _hears_another_leader(self, peer: str) -> bool:
@@ -244,7 +248,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
             return False
         return self._now() - self.leader_heard_s < STICKY_S
 
-    def _on_submit(self, peer: str, node: Node, message: Submit, *, is_leader: bool) -> None:
+    def _on_submit(self, peer: str, node: Node, message: SubmitCommand, *, is_leader: bool) -> None:
         if not is_leader:
             self.dropped += 1  # the proposer sends it again
         elif message.command[0] != REGULAR or not self._is_command(peer, message.command[1:]):
@@ -252,7 +256,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
         elif not self._journal.is_full:
             self._onMessageReceived(node, {"type": "apply_command", "command": message.command})
 
-    def _on_progress(self, peer: str, node: Node, message: Progress) -> None:
+    def _on_progress(self, peer: str, node: Node, message: AppendEntriesReply) -> None:
         if not FIRST_SENT <= message.next_index <= self._journal.last_index + 1:
             self._refuse(peer, f"{peer} answers with index {message.next_index}")
             return
@@ -276,7 +280,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
         }
         self._onMessageReceived(node, told)
 
-    def _on_append(self, peer: str, node: Node, message: Append) -> None:
+    def _on_append(self, peer: str, node: Node, message: AppendEntries) -> None:
         wrong = self._wrong_entries(message)
         if wrong:
             self._refuse(peer, f"{peer} appends {wrong}")
@@ -293,7 +297,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
         if self._journal.is_on_probation:
             self._end_probation(peer, message)
 
-    def _wrong_entries(self, message: Append) -> str:
+    def _wrong_entries(self, message: AppendEntries) -> str:
         term = message.prev_term
         for entry in message.entries:
             if not term <= entry.term <= message.term:
@@ -308,7 +312,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
 
     # Strip the entries that already match and pass on the rest. Sets `_answer_index` where
     # pysyncobj would acknowledge uncompared entries, or back off too slowly.
-    def _compared(self, message: Append) -> Dictionary:
+    def _compared(self, message: AppendEntries) -> Dictionary:
         journal = self._journal
         index, term = message.prev_index, message.prev_term
         entries = list(message.entries)
@@ -334,7 +338,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
 
     def _append_dictionary(
         self,
-        message: Append,
+        message: AppendEntries,
         compared_index: int,
         prev_index: int,
         entries: list[WireEntry],
@@ -355,7 +359,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
 
     # Probation ends once the journal holds all that the leader committed, including an entry of its
     # term. This term's vote is recorded for the leader, since any earlier vote is unknown.
-    def _end_probation(self, peer: str, message: Append) -> None:
+    def _end_probation(self, peer: str, message: AppendEntries) -> None:
         journal = self._journal
         committed = message.commit_index
         if journal.term_at(committed) == message.term and journal.last_index >= committed:

@@ -20,7 +20,7 @@ ANSWER_BYTES: Final = 1024 * 1024
 """An answer ends with the entry that crosses this size."""
 
 
-class Want(msgspec.Struct, frozen=True, tag=1):
+class RepairRequest(msgspec.Struct, frozen=True, tag=1):
     """A repair request to a peer: for log entries by index, or for one snapshot chunk.
 
     A request for neither asks for the peer's snapshot manifests.
@@ -32,7 +32,7 @@ class Want(msgspec.Struct, frozen=True, tag=1):
     chunk: tuple[int, int] | None = None
 
 
-class Have(msgspec.Struct, frozen=True, tag=2):
+class RepairReply(msgspec.Struct, frozen=True, tag=2):
     """A peer's reply to a repair request: its copies of log entries or snapshot data.
 
     Attributes:
@@ -58,21 +58,21 @@ class SnapshotSource(Protocol):
         """One verified chunk of the snapshot at `log_index`."""
 
 
-Ask = Callable[[Want], Have | None]
+Ask = Callable[[RepairRequest], RepairReply | None]
 """Asks one peer and waits; None if it does not answer."""
 
 
 def answer(
-    log: RecordSource | None, snapshots: SnapshotSource | None, want: Want, leads: int = 0
-) -> Have:
+    log: RecordSource | None, snapshots: SnapshotSource | None, want: RepairRequest, leads: int = 0
+) -> RepairReply:
     """Answer a repair request with the intact copies that this node has."""
     if snapshots and not want.indexes:
         try:
             if want.chunk:
-                return Have([], chunk=snapshots.read_chunk(*want.chunk))
-            return Have([], leads, [encode_manifest(info) for info in snapshots.list()])
+                return RepairReply([], chunk=snapshots.read_chunk(*want.chunk))
+            return RepairReply([], leads, [encode_manifest(info) for info in snapshots.list()])
         except (CorruptionError, EntryNotFoundError):
-            return Have([])
+            return RepairReply([])
     records, size = [], 0
     for index in want.indexes:
         record = log.sound_record(index) if log else None
@@ -80,7 +80,7 @@ def answer(
         size += len(record.entry) if record else 0
         if size >= ANSWER_BYTES:
             break
-    return Have(records, leads)
+    return RepairReply(records, leads)
 
 
 def repair_from(log: PatchableLog, ask: Ask) -> tuple[int, bool]:
@@ -88,7 +88,7 @@ def repair_from(log: PatchableLog, ask: Ask) -> tuple[int, bool]:
     wanted, repaired = sorted(log.damaged), 0
     while wanted:
         indexes = wanted[-WANTED_MAX:][::-1]
-        have = ask(Want(indexes))
+        have = ask(RepairRequest(indexes))
         if have is None or not have.records:
             return repaired, False
         answered = zip(indexes, have.records, strict=False)
@@ -101,7 +101,7 @@ def copy_snapshot(store: LmdbSnapshotStore, ask: Ask, manifest: bytes) -> bool:
     """Copy one of a peer's snapshots; False if it did not arrive whole."""
     info = decode_manifest(manifest)
     for number in range(info.chunks):
-        have = ask(Want([], (info.log_index, number)))
+        have = ask(RepairRequest([], (info.log_index, number)))
         if have is None or not have.chunk:
             return False
         store.put_chunk(info.log_index, number, have.chunk)

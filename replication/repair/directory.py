@@ -14,7 +14,14 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from replication.repair.copies import Ask, Have, Want, answer, copy_snapshot, repair_from
+from replication.repair.copies import (
+    Ask,
+    RepairReply,
+    RepairRequest,
+    answer,
+    copy_snapshot,
+    repair_from,
+)
 from replication.repair.segments import LocalArchive
 from storage.archive import archived
 from storage.data_directory import archive_path
@@ -89,7 +96,7 @@ class DirectoryRepair:
         """Whether nothing is left to ask for."""
         return not self.problem and not (self.log and self.log.damaged)
 
-    def serve(self, want: Want) -> Have:
+    def serve(self, want: RepairRequest) -> RepairReply:
         """Answer a peer's repair request from what was salvaged here."""
         return answer(self.log, self._store, want)
 
@@ -98,7 +105,7 @@ class DirectoryRepair:
         before, leader, offers = self.repaired, "", []
         answered = 0
         for name, ask in peers.items():
-            status = ask(Want([]))
+            status = ask(RepairRequest([]))
             if status is None:
                 continue
             offers += [(ask, manifest) for manifest in status.snapshots]
@@ -209,7 +216,7 @@ class DirectoryRepair:
         if self.log is None or self._start_of_replay(self.log) is not None:
             return False
         base, digest = self.log.base
-        status, at_base = ask(Want([])), _copy_of(ask, base)
+        status, at_base = ask(RepairRequest([])), _copy_of(ask, base)
         if status is None or at_base is None or at_base.digest != digest:
             return False
         infos = map(decode_manifest, status.snapshots)
@@ -234,5 +241,5 @@ class DirectoryRepair:
 
 
 def _copy_of(ask: Ask, index: int) -> LogRecord | None:
-    have = ask(Want([index]))
+    have = ask(RepairRequest([index]))
     return have.records[0] if have and have.records else None

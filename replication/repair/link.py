@@ -12,14 +12,14 @@ import msgspec
 
 from replication.links.frames import FrameError
 from replication.links.port import Links
-from replication.repair.copies import Ask, Have, Want
+from replication.repair.copies import Ask, RepairReply, RepairRequest
 
 log = logging.getLogger("lockstep.node")
 
 REPAIR_PURPOSE: Final = "repair"
 ANSWER_TIMEOUT_S: Final = 5.0
 
-_decoder = msgspec.msgpack.Decoder(tuple[int, Want | Have])
+_decoder = msgspec.msgpack.Decoder(tuple[int, RepairRequest | RepairReply])
 
 
 class RepairLink:
@@ -28,11 +28,11 @@ class RepairLink:
     It is a `LinkHandler`, and serves peers on their link threads. One thread at a time may ask.
     """
 
-    def __init__(self, links: Links, serve: Callable[[str, Want], Have]) -> None:
+    def __init__(self, links: Links, serve: Callable[[str, RepairRequest], RepairReply]) -> None:
         self._links = links
         self._serve = serve
         self._number = 0
-        self._awaited: dict[str, tuple[int, Future[Have | None]]] = {}
+        self._awaited: dict[str, tuple[int, Future[RepairReply | None]]] = {}
 
     def peers(self) -> dict[str, Ask]:
         """A way to ask each peer, linked or not."""
@@ -47,7 +47,7 @@ class RepairLink:
             number, body = _decoder.decode(frame)
         except msgspec.DecodeError as error:
             raise FrameError(f"not a repair message: {error}") from error
-        if isinstance(body, Want):
+        if isinstance(body, RepairRequest):
             self._links.send(peer, msgspec.msgpack.encode((number, self._serve(peer, body))))
         else:
             self._deliver(peer, number, body)
@@ -56,14 +56,14 @@ class RepairLink:
         """Fail the request that waits for this peer."""
         self._deliver(peer, self._number, None)
 
-    def _deliver(self, peer: str, number: int, have: Have | None) -> None:
+    def _deliver(self, peer: str, number: int, have: RepairReply | None) -> None:
         awaited, answer = self._awaited.get(peer, (0, None))
         if answer and awaited == number and not answer.done():
             answer.set_result(have)
 
-    def _ask(self, peer: str, want: Want) -> Have | None:
+    def _ask(self, peer: str, want: RepairRequest) -> RepairReply | None:
         self._number += 1
-        answer: Future[Have | None] = Future()
+        answer: Future[RepairReply | None] = Future()
         self._awaited[peer] = self._number, answer
         try:
             is_sent = self._links.send(peer, msgspec.msgpack.encode((self._number, want)))

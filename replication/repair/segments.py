@@ -64,7 +64,7 @@ class LocalArchive:
         return span, records
 
 
-class WholeLog(LocalArchive):
+class JournalWithArchive(LocalArchive):
     """Reads log records from a node's live journal or its local archive, for repairs."""
 
     def __init__(self, data: DataDirectory) -> None:
@@ -78,7 +78,7 @@ class WholeLog(LocalArchive):
         return super().sound_record(index)
 
 
-class _Fetched:
+class _FetchedRecords:
     """Collects the peers' copies of a damaged archive segment's records in memory.
 
     It is a `PatchableLog`, of which at first only the record after the last one is known.
@@ -104,11 +104,13 @@ def repair_segment(data: DataDirectory, path: Path, peers: Collection[Ask]) -> b
     name = SEGMENT_NAME.fullmatch(path.name)
     if name is None or not path.exists():
         return False
-    first, last, own = int(name[1]), int(name[2]), WholeLog(data)
+    first, last, own = int(name[1]), int(name[2]), JournalWithArchive(data)
     after = own.sound_record(last + 1)
     if after is None:
         return False
-    fetched = _Fetched(range(first - 1, last + 1), after)  # the header has the digest before it
+    fetched = _FetchedRecords(
+        range(first - 1, last + 1), after
+    )  # the header has the digest before it
     if before := own.sound_record(first - 1) if first > 1 else LogRecord(GENESIS_DIGEST, b""):
         fetched.patch({first - 1: before})
     while sum(repair_from(fetched, ask)[0] for ask in peers):

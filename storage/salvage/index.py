@@ -18,7 +18,7 @@ from storage.pages import DATA_FILE
 from storage.salvage.raw_lmdb import RawLmdb
 from storage.salvage.replacement import has_sound_pages, replacing
 from storage.snapshots import LmdbSnapshotStore
-from storage.verify_content import Fault, Findings, run_stage
+from storage.verify_content import Findings, StorageFault, run_stage
 
 log = logging.getLogger("lockstep.node")
 
@@ -31,7 +31,7 @@ def is_index_sound(directory: Path) -> bool:
         return False
     reports: list[dict[str, Any]] = []
     run_stage(directory, "events", Findings(reports.append))
-    faults = [Fault(**report["fault"]) for report in reports if "fault" in report]
+    faults = [StorageFault(**report["fault"]) for report in reports if "fault" in report]
     for fault in faults:
         if not fault.file:  # no damage: a key is out of reach, for example
             raise StorageError(fault.what)

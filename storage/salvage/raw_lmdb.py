@@ -30,7 +30,7 @@ _PAGE_SIZES: Final = (4096, 8192, 16384, 32768)
 _PROBED_PAGES: Final = range(1, 64)
 
 
-class Tree(NamedTuple):
+class LmdbTree(NamedTuple):
     """The root page and record count of one database in an LMDB file."""
 
     records: int
@@ -42,7 +42,7 @@ class Tree(NamedTuple):
         return self == (0, NO_PAGE)
 
 
-class Node(NamedTuple):
+class LmdbNode(NamedTuple):
     """One key of an LMDB page; `rest` is the page from the value on."""
 
     key: bytes
@@ -64,26 +64,26 @@ class RawLmdb:
         """Close the file."""
         os.close(self._fd)
 
-    def tree(self, name: str) -> Tree | None:
+    def tree(self, name: str) -> LmdbTree | None:
         """A database in the newest commit whose meta page can be read."""
         commits = []
         for number in (0, 1):
             page = self._read(number, 0, META_BYTES)
             if PAGE.unpack_from(page)[:2] == (number, META):
-                main = Tree(*TREE.unpack_from(page, MAIN_TREE_AT))
+                main = LmdbTree(*TREE.unpack_from(page, MAIN_TREE_AT))
                 commits.append((U64.unpack_from(page, TXN_ID_OFFSET), main))
         for key, value in self.records(max(commits)[1] if commits else None):
             if key == name.encode() and len(value) == TREE.size:
-                return Tree(*TREE.unpack(value))
+                return LmdbTree(*TREE.unpack(value))
         return None
 
-    def records(self, tree: Tree | None) -> Iterator[tuple[bytes, bytes]]:
+    def records(self, tree: LmdbTree | None) -> Iterator[tuple[bytes, bytes]]:
         """The keys and values of a database in order, without those below an unreadable page."""
         for number in self._pages_of(tree):
             for node in self._nodes(number, LEAF):
                 yield node.key, self.value(node)
 
-    def _pages_of(self, tree: Tree | None) -> Iterator[int]:
+    def _pages_of(self, tree: LmdbTree | None) -> Iterator[int]:
         waiting, seen = [tree.root] if tree else [], set()
         while waiting:
             number = waiting.pop()
@@ -93,13 +93,13 @@ class RawLmdb:
             waiting += [node.size for node in reversed(self._nodes(number, BRANCH))]
             yield number
 
-    def all_leaves(self) -> Iterator[tuple[int, Node]]:
+    def all_leaves(self) -> Iterator[tuple[int, LmdbNode]]:
         """Page number and node of every record of any database, deleted ones too."""
         for number in range(self._pages):
             for node in self.leaf(number):
                 yield number, node
 
-    def leaf(self, number: int) -> list[Node]:
+    def leaf(self, number: int) -> list[LmdbNode]:
         """Whatever may be a record of a leaf page, also if one field of its layout is damaged."""
         page = memoryview(self._read(number, 0, self._page_bytes))
         stated, flags, _, at = PAGE.unpack_from(page)
@@ -113,7 +113,7 @@ class RawLmdb:
             at += at % 2
         return list(nodes.values())
 
-    def value(self, node: Node) -> bytes:
+    def value(self, node: LmdbNode) -> bytes:
         """The value of a record."""
         if not node.flags & NODE_OVERFLOWS or len(node.rest) < U64.size:
             return bytes(node.rest[: node.size])
@@ -121,7 +121,7 @@ class RawLmdb:
         is_plausible = node.size <= min(2 * ENTRY_BYTES_MAX, self._pages * self._page_bytes)
         return self._read(first_page, PAGE.size, node.size) if is_plausible else b""
 
-    def _nodes(self, number: int, kind: int) -> list[Node]:
+    def _nodes(self, number: int, kind: int) -> list[LmdbNode]:
         page = memoryview(self._read(number, 0, self._page_bytes))
         is_of_kind = PAGE.unpack_from(page)[:2] == (number, kind)
         return list(_listed_nodes(page).values()) if is_of_kind else []
@@ -145,15 +145,15 @@ class RawLmdb:
         return data.ljust(size, b"\0")
 
 
-def _listed_nodes(page: memoryview) -> dict[int, Node]:
+def _listed_nodes(page: memoryview) -> dict[int, LmdbNode]:
     _, _, offsets_end, _ = PAGE.unpack_from(page)
     offsets = page[PAGE.size : offsets_end & ~1].cast("H")
     return {at: node for at in offsets if (node := _node_at(page, at))}
 
 
-def _node_at(page: memoryview, at: int) -> Node | None:
+def _node_at(page: memoryview, at: int) -> LmdbNode | None:
     if not PAGE.size <= at <= len(page) - NODE.size:
         return None
     size, flags, key_size = NODE.unpack_from(page, at)
     rest = page[at + NODE.size :]
-    return Node(bytes(rest[:key_size]), size, flags, rest[key_size:])
+    return LmdbNode(bytes(rest[:key_size]), size, flags, rest[key_size:])

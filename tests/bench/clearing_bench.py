@@ -28,8 +28,8 @@ from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.services.clearing.accounting.reports import balance_sheet
 from exchange.services.clearing.bookkeeper import BACKLOG_BYTES
 from exchange.services.clearing.books.engine_balances import compare
-from exchange.services.clearing.books.history import History
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.history import ClearingHistory
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.tables import MIGRATIONS
 from exchange.services.clearing.fold import fold
 from exchange.services.runtime.state.store import Store
@@ -63,11 +63,11 @@ def _entries(trades):
 async def _run(trades, where):
     engine, store = build_engine(AUTO), Store("clearing", f"sqlite:///{where}/clearing.sqlite")
     await store.migrate(MIGRATIONS)
-    books, spent = await store.write(lambda db: Books(db, {})), Counter()
+    books, spent = await store.write(lambda db: ClearingBooks(db, {})), Counter()
     backlog, size = [], 0
 
     def apply(db):
-        books.history = History(db)
+        books.history = ClearingHistory(db)
         fold(books, backlog)
         books.save()
 
@@ -84,7 +84,7 @@ async def _run(trades, where):
             backlog, size = [], 0
 
     def sheet_ms(db, date):
-        books.history, request = History(db), GetBalanceSheetRequest(date=date)
+        books.history, request = ClearingHistory(db), GetBalanceSheetRequest(date=date)
         return 1000 * median(timeit.repeat(lambda: balance_sheet(books, request), number=1))
 
     for name, date in (("sheet_ms", ""), ("past_sheet_ms", "yesterday")):

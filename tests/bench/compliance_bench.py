@@ -27,7 +27,7 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.command import CancelOrder, NewOrder
 from exchange.model.enums import OrderFlag, OrdType, StpMode, TimeInForce
 from exchange.model.wire.codec import encode_command, encode_entry
-from exchange.services.audit.blocks import Block
+from exchange.services.audit.blocks import AuditBlock
 from exchange.services.audit.keyring import Keyring
 from exchange.services.audit.recorder import BLOCK_RECORDS
 from exchange.services.audit.schema import MIGRATIONS
@@ -128,7 +128,7 @@ async def flow(folder, owners=50, laps=1):
         started = time.process_time()
         found.update(alert.pattern for alert in monitor.feed([EventBatch(b.raw) for b in page]))
         between = time.process_time()
-        block = Block.of([EventBatch(b.raw) for b in page], origins, directory)
+        block = AuditBlock.of([EventBatch(b.raw) for b in page], origins, directory)
         await store.write(partial(writer.append, block=block, day="2026-01-01"))
         sums.update(surveillance=between - started, audit=time.process_time() - between)
     await store.close()

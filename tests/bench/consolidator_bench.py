@@ -16,7 +16,7 @@ from statistics import quantiles
 import psutil
 import tomli_w
 
-from cli.local.demo_setup import equity
+from cli.local.demo.starter_market import equity
 from tests.exchange.services.algos.rig import process
 from tests.service_rig import venue
 from tests.waiting import eventually

@@ -33,13 +33,13 @@ from exchange.model.enums import OrderFlag, Side, TimeInForce
 from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.services.audit import recorder
 from exchange.services.audit import schema as audit_schema
-from exchange.services.audit.blocks import Block
+from exchange.services.audit.blocks import AuditBlock
 from exchange.services.audit.keyring import Keyring
 from exchange.services.audit.trail import TrailWriter
 from exchange.services.clearing import bookkeeper
 from exchange.services.clearing.books import tables as clearing_schema
-from exchange.services.clearing.books.history import History
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.history import ClearingHistory
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.fold import fold
 from exchange.services.history import service as history_service
 from exchange.services.history.writer import HistoryWriter
@@ -47,10 +47,10 @@ from exchange.services.itch import message_log
 from exchange.services.itch.feed import ItchFeed
 from exchange.services.marketdata import service as marketdata_service
 from exchange.services.marketdata import tape
-from exchange.services.marketdata.products import Products, ProductState
+from exchange.services.marketdata.products import MarketProducts, ProductState
 from exchange.services.orders import follower
 from exchange.services.orders import schema as orders_schema
-from exchange.services.orders.catalog import Catalog
+from exchange.services.orders.catalog import InstrumentCatalog
 from exchange.services.orders.fold import write_page
 from exchange.services.runtime import Position
 from exchange.services.runtime.folding.local_cache import LocalCache
@@ -109,7 +109,7 @@ async def _surveillance(pages, _where, _cleanup):
 
 async def _marketdata(pages, where, cleanup):
     cache = cleanup.enter_context(closing(LocalCache(where / "tape.sqlite", tape.SCHEMA)))
-    market = Products(ProductState(), tape.Tape(cache.db))
+    market = MarketProducts(ProductState(), tape.Tape(cache.db))
     for page in pages(marketdata_service.LINGER_MS):
         market.fold(page)
     cache.checkpoint(market.seq, market.saved, at_once=True)
@@ -141,16 +141,18 @@ async def _audit(pages, where, cleanup):
         orders = [batch.overview.tally.accepted for batch in page]
         count = sum(one if one <= SINGLY_MAX else 1 for one in orders)
         origins = [origin_event] * count  # a node records one for each message
-        append = partial(writer.append, block=Block.of(page, origins, directory), day="2027-01-04")
+        append = partial(
+            writer.append, block=AuditBlock.of(page, origins, directory), day="2027-01-04"
+        )
         await store.write(append, position=_end(page))
 
 
 async def _clearing(pages, where, cleanup):
     store = await _store("clearing", clearing_schema.MIGRATIONS, where, cleanup)
-    books = await store.write(lambda db: Books(db, {}))
+    books = await store.write(lambda db: ClearingBooks(db, {}))
 
     def apply(page, db):
-        books.history = History(db)
+        books.history = ClearingHistory(db)
         fold(books, page)
         books.save()
 
@@ -159,7 +161,10 @@ async def _clearing(pages, where, cleanup):
 
 
 async def _orders(pages, where, cleanup):
-    store, catalog = await _store("orders", orders_schema.MIGRATIONS, where, cleanup), Catalog()
+    store, catalog = (
+        await _store("orders", orders_schema.MIGRATIONS, where, cleanup),
+        InstrumentCatalog(),
+    )
     for page in pages(int(1000 * follower.COLLECT_S)):
         work = partial(write_page, shard=0, catalog=catalog, batches=page)
         await store.write(work, position=_end(page))

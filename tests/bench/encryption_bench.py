@@ -10,7 +10,7 @@ from contextlib import ExitStack
 import psutil
 
 from chaos.rig.process import NodeProcess
-from exchange.feeds.index.history import SETTLE_PERIOD_S
+from exchange.feeds.index.event_index import SETTLE_PERIOD_S
 from storage.encryption.master_key import FileKey
 from tests.bench.load_client import Load, run_load
 from tests.bench.pipeline_bench import load_of

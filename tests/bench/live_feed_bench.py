@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import aiohttp
 
-from cli.local.demo_setup import MEMBERS
+from cli.local.demo.starter_market import MEMBERS
 from cli.local.local_exchange import read_endpoint
 from exchange.client import AsyncClient
 from exchange.protocols.itch import decode
@@ -25,7 +25,7 @@ from exchange.protocols.moldudp64 import HEADER, split_messages
 from tests.bench.figures import percentile
 from tests.bench.whole.programs import Load
 from tests.bench.whole.venue import RECOMMENDED, Setup, credentials, running
-from tests.ouch_rig import Ouch, enter, frame, ouch_endpoint
+from tests.ouch_rig import OuchClient, enter, frame, ouch_endpoint
 from tests.released_build import RELEASES, optimised_tree
 
 SYMBOL, PRICE, PROBES_MAX = "XYZ", 25_0000, 10_000
@@ -72,7 +72,9 @@ async def probe(data, seconds):
     async with AsyncClient(read_endpoint(data).endpoint, **credentials(data)) as admin:
         keys = [await admin.create_api_key(member=name) for name in MEMBERS[:2]]
         address = await ouch_endpoint(admin)
-    maker, taker = [await Ouch.connect(address, k.ouch_username, k.ouch_password) for k in keys]
+    maker, taker = [
+        await OuchClient.connect(address, k.ouch_username, k.ouch_password) for k in keys
+    ]
     arrivals, found = {place: asyncio.Queue() for place in PLACES}, defaultdict(list)
 
     def arrived(place):

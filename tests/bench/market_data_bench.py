@@ -21,7 +21,7 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import NATIVE_SCAN
 from exchange.model.enums import ExecType
 from exchange.services.marketdata import tape
-from exchange.services.marketdata.products import Products, ProductState
+from exchange.services.marketdata.products import MarketProducts, ProductState
 from exchange.services.runtime.folding.local_cache import LocalCache
 from exchange.services.runtime.history.files import LocalFiles
 from tests.bench.served_node import MID_TICKS, SYMBOL, TICK, served_node
@@ -115,7 +115,7 @@ def _itch(raws, path):
 
 async def _products(raws, directory):
     cache, begun = LocalCache(directory / "tape", tape.SCHEMA), time.process_time()
-    market = Products(ProductState(), tape.Tape(cache.db))
+    market = MarketProducts(ProductState(), tape.Tape(cache.db))
     for raw in raws:
         market.fold([EventBatch(raw)])
     cache.db.commit()

@@ -24,10 +24,10 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import CancelReason, OrdStatus
 from exchange.model.wire.codec import encode_batch, encode_event
 from exchange.services.orders import queries
-from exchange.services.orders.catalog import Catalog
+from exchange.services.orders.catalog import InstrumentCatalog
 from exchange.services.orders.fold import write_page
-from exchange.services.orders.messages import Messages
-from exchange.services.orders.paging import Window
+from exchange.services.orders.messages import MessageBuilder
+from exchange.services.orders.paging import PageWindow
 from exchange.services.orders.schema import MIGRATIONS
 from exchange.services.runtime.peers.order_history import displayed
 from exchange.services.runtime.state.store import Store
@@ -89,7 +89,7 @@ async def _measure(report, where, sizes, accounts, samples):
 
 
 async def _fill(report, name, store, size, accounts):
-    catalog, rates, cpu_rates = Catalog(), [], []
+    catalog, rates, cpu_rates = InstrumentCatalog(), [], []
     await store.migrate(MIGRATIONS)
     for batch in islice(_batches(accounts), size // PAGE_ORDERS):
         began, cpu = time.perf_counter(), time.process_time()
@@ -98,12 +98,12 @@ async def _fill(report, name, store, size, accounts):
         cpu_rates.append(PAGE_ORDERS / (time.process_time() - cpu))
     report.rate(f"orders.write.{name}.orders_per_s", rates)
     report.rate(f"orders.write.{name}.orders_per_cpu_s", cpu_rates)
-    return Messages(catalog, lambda *_: ("member", "account"))
+    return MessageBuilder(catalog, lambda *_: ("member", "account"))
 
 
 def _time_page(messages, accounts, last_start, chance, db):
-    scope = queries.Scope(1, [chance.randrange(accounts) + 1], [1])
-    window = Window((chance.randint(0, last_start), 0), (queries.ID_MAX, 0), FILLS, True)
+    scope = queries.OrderQueryScope(1, [chance.randrange(accounts) + 1], [1])
+    window = PageWindow((chance.randint(0, last_start), 0), (queries.ID_MAX, 0), FILLS, True)
     began = time.perf_counter_ns()
     page, _ = queries.list_fills(db, messages, scope, window, ListFillsRequest(net=True))
     took = time.perf_counter_ns() - began

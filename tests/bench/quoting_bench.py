@@ -10,7 +10,7 @@ from itertools import product
 from msgspec.structs import replace
 
 from exchange.services.algos.learning.environment import MAKER, QuotingEnv
-from exchange.services.algos.learning.flow import Frame, synthetic
+from exchange.services.algos.learning.flow import FlowFrame, synthetic
 from exchange.services.algos.learning.model import avellaneda_stoikov, rewards, train
 from exchange.sim import Market
 from tests.bench.algos_bench import shown
@@ -30,7 +30,7 @@ def recorded_frames():
             while second < now:
                 second += 1
                 (bid,), (ask,) = market.depth("BTC", 1)
-                frames.append(Frame(int(bid.price), bid.qty, int(ask.price), ask.qty, []))
+                frames.append(FlowFrame(int(bid.price), bid.qty, int(ask.price), ask.qty, []))
             side, sign = ("buy", 1) if row["direction"] == "bid" else ("sell", -1)
             qty, price = round(float(row["volume"]) * 1000), max(int(float(row["price"])), 1)
             if row["action"] == "created" and qty:

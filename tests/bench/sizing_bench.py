@@ -17,13 +17,13 @@ from chaos.day.venue import ServiceProcess
 from chaos.rig.cluster import Cluster
 from chaos.rig.network import CLIENTS
 from chaos.rig.site import loopback
-from cli.local.demo_setup import equity
+from cli.local.demo.starter_market import equity
 from cli.local.ports import free_port
 from exchange.client import AsyncClient
-from exchange.feeds.index.history import SETTLE_PERIOD_S
+from exchange.feeds.index.event_index import SETTLE_PERIOD_S
 from exchange.model.batches.event_columns import columns
 from exchange.model.event import Accepted, Trade
-from exchange.rpc.access.open_files import raise_open_files
+from exchange.rpc.access.call_limits.open_files import raise_open_files
 from tests.bench import web_bench
 from tests.bench.load_client import Load, run_load
 from tests.bench.pipeline_bench import load_of

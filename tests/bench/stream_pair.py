@@ -11,11 +11,11 @@ import time
 from pathlib import Path
 from typing import Self
 
-from replication.hooks import Hooks
-from replication.identity import DATA, ClusterPlan, Identity, PeerPlan
+from replication.hooks import ReplicationHooks
+from replication.identity import DATA, ClusterPlan, PeerPlan, ReplicaIdentity
 from replication.links.identity import LinkIdentity
 from replication.links.tls import LinkSettings, TlsEndpoint
-from replication.protocol.node_state import StoredFacts
+from replication.protocol.node_state import StoredReplicaState
 from replication.protocol.replica import Replica
 from replication.replicator import Replicator
 from storage.data_directory import DataDirectory
@@ -116,15 +116,15 @@ class StreamPair:
         data = self._data[name]
         (other,) = set(NAMES) - {name}
         boot = NAMES.index(name) + 1
-        identity = Identity(CLUSTER, 1, name, DATA, boot, boot, "0.1.0")
+        identity = ReplicaIdentity(CLUSTER, 1, name, DATA, boot, boot, "0.1.0")
         now_ns = time.clock_gettime_ns(time.CLOCK_BOOTTIME)
         return Replicator(
-            Replica(identity, self._plan, data.journal, StoredFacts(), now_ns),
+            Replica(identity, self._plan, data.journal, StoredReplicaState(), now_ns),
             data.journal,
             self._ends[name].links("log", [other]),
             self._register.seen_by(name),
             NoSnapshots(),
-            hooks=Hooks(
+            hooks=ReplicationHooks(
                 promise=lambda epoch: data.meta.put_many({"promised": epoch.to_bytes(8, "big")}),
                 cut=lambda _first, reason: self._faults.append(RuntimeError(reason)),
                 install=lambda work: work(),

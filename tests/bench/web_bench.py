@@ -21,7 +21,7 @@ import psutil
 import uvloop
 
 from exchange.client import AsyncClient
-from exchange.rpc.access.open_files import raise_open_files
+from exchange.rpc.access.call_limits.open_files import raise_open_files
 from tests.waiting import eventually
 
 SECONDS = 10

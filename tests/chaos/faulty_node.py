@@ -30,7 +30,7 @@ from exchange.node.composition import serve
 from exchange.node.market import engine_recovery
 from exchange.sequencer.committer import Committer
 from exchange.sequencer.sequencer import Draft, Sequencer
-from replication.protocol.membership import Membership
+from replication.protocol.in_sync_set import InSyncSetManager
 from replication.protocol.primary import Primary
 from storage import wal
 from storage.data_directory import DataDirectory
@@ -137,10 +137,10 @@ def careless() -> None:
 def reckless() -> None:
     """One copy is always enough."""
 
-    def enough(self: Membership) -> bool:
+    def enough(self: InSyncSetManager) -> bool:
         return True
 
-    Membership._one_is_enough = enough  # type: ignore[method-assign]  # noqa: SLF001 - as above
+    InSyncSetManager._one_is_enough = enough  # type: ignore[method-assign]  # noqa: SLF001 - as above
     Primary.may_commit = property(lambda _: True)  # type: ignore[method-assign, assignment]
 
 

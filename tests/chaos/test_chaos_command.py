@@ -11,7 +11,7 @@ import pytest
 from chaos.__main__ import main
 from chaos.checks.checker import Violation
 from chaos.rig.process import Settings, to_toml
-from chaos.runs.kill9 import Summary
+from chaos.runs.kill9 import Kill9Summary
 from chaos.runs.report import kill9_table, percentile, write
 
 
@@ -35,7 +35,7 @@ def test_a_short_run_passes_and_is_written_down(
 
 
 def test_violations_are_told() -> None:
-    summary = Summary(7, Counter({"serving": 2}), [Violation("I1", "m-1 is not in the log")])
+    summary = Kill9Summary(7, Counter({"serving": 2}), [Violation("I1", "m-1 is not in the log")])
 
     text = kill9_table(summary)
 

@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from chaos.runs.kill9 import Summary, run
+from chaos.runs.kill9 import Kill9Summary, run
 
 NODE = Path(__file__).with_name("faulty_node.py")
 SEED = 3
 KILLS = 5
 
 
-def run_with(fault: str, directory: Path) -> Summary:
+def run_with(fault: str, directory: Path) -> Kill9Summary:
     serve = (sys.executable, str(NODE), fault)
     return run(directory, seed=SEED, kills=KILLS, tell=lambda _: None, serve=serve)
 

@@ -18,8 +18,8 @@ PRELOADED = [
     __name__,
     "cli.commands.local.up",
     "cli.local.demo.simulation",
-    "cli.local.up_shards",
-    "cli.local.up_single",
+    "cli.local.up.shards",
+    "cli.local.up.single_node",
     "exchange.node.composition",
 ]
 

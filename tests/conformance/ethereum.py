@@ -13,7 +13,7 @@ import aiohttp
 import tomli_w
 
 from cli.local.ports import free_port
-from exchange.services.funding.custody import HttpCustodian
+from exchange.services.funding.custodian_clients import HttpCustodian
 from exchange.services.runtime.outbound.webhooks import Signer
 from tests.conformance.judges import JUDGES, program
 from tests.tidy_source import ROOT

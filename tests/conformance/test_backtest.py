@@ -15,7 +15,7 @@ import zstandard
 from exchange.backtest import Backtest, DataError, open_recordings, save_events
 from exchange.backtest.live.paper import PaperMarket, list_contracts
 from exchange.backtest.loading import load_strategy
-from exchange.backtest.mirror import MAKER, Mirror
+from exchange.backtest.mirror import MAKER, BookMirror
 from exchange.backtest.replay import player
 from exchange.backtest.replay.recorded_orders import RecordedOrders
 from exchange.backtest.simulated import SimulatedVenue
@@ -31,7 +31,7 @@ ES = "market/esh4-glbx-mdp3-20231225.mbo.dbn.zst"
 def books_by_line(path):
     (recording,) = open_recordings(path)
     market, symbol = Backtest([recording]).market, recording.contract.symbol
-    mirror = Mirror(RecordedOrders(SimulatedVenue(market), symbol), recording.contract)
+    mirror = BookMirror(RecordedOrders(SimulatedVenue(market), symbol), recording.contract)
     for _, messages in groupby(recording, lambda message: message[-1]):
         for message in messages:
             mirror.apply(message)

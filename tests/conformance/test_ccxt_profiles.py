@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from exchange.errors import OperatorFault
 from exchange.services.algos.config import VenueConfig
-from exchange.services.algos.execution.parent import UNVERIFIED, Child, Outcome
+from exchange.services.algos.execution.parent import UNVERIFIED, ChildOrder, ChildOutcome
 from exchange.services.algos.venues import ccxt_venue
 from exchange.services.algos.venues.ccxt_profiles import PROFILES
 from exchange.services.runtime.outbound.outside_venue import OutsideVenue
@@ -60,22 +60,22 @@ async def test_a_fill_is_found_and_a_lost_order_is_given_up(tmp_path, row, name,
     mock, connector = await mocked(tmp_path, row, name)
     listed, child = (
         Market().add_instrument("ETH"),
-        Child("p1.1", name, 1, 2, 3000 * E9, time.time_ns()),
+        ChildOrder("p1.1", name, 1, 2, 3000 * E9, time.time_ns()),
     )
-    mock.loses, filled = loses, Outcome(1, 2999 * E9)
+    mock.loses, filled = loses, ChildOutcome(1, 2999 * E9)
     async with mock.client:
         assert await connector.book(listed) == ([(2998 * E9, 3)], [(2999 * E9, 1)])
         if loses:
             with pytest.raises(ConnectionError, match="no answer"):
                 await connector.send(listed, child)
         else:
-            assert await connector.send(listed, child) in [filled, Outcome(is_final=False)]
+            assert await connector.send(listed, child) in [filled, ChildOutcome(is_final=False)]
 
         if loses == "request":
             with pytest.raises(ConnectionError, match="OrderNotFound"):
                 await connector.resolve(listed, child)
             old = replace(child, sent_ns=child.sent_ns - ccxt_venue.GIVEN_UP_NS)
-            assert await connector.resolve(listed, old) == Outcome(reject=UNVERIFIED)
+            assert await connector.resolve(listed, old) == ChildOutcome(reject=UNVERIFIED)
         else:
             assert (await connector.resolve(listed, child), len(mock.orders)) == (filled, 1)
 
@@ -83,7 +83,7 @@ async def test_a_fill_is_found_and_a_lost_order_is_given_up(tmp_path, row, name,
 async def test_without_a_profile_an_impossible_query_is_not_retried(tmp_path, row, monkeypatch):
     monkeypatch.delitem(PROFILES, "bybit")
     mock, connector = await mocked(tmp_path, row, "bybit")
-    child = Child("p1.1", "far", 1, 2, E9, time.time_ns())
+    child = ChildOrder("p1.1", "far", 1, 2, E9, time.time_ns())
     async with mock.client:
         assert (await connector.resolve(Market().add_instrument("ETH"), child)).reject == UNVERIFIED
 

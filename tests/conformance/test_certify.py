@@ -9,7 +9,7 @@ from itertools import count
 
 import pytest
 
-from cli.certify.relay import Relay
+from cli.certify.proxy import CertificationProxy
 from cli.certify.run import certify
 from tests.conformance.judges import public_data
 from tests.conformance.test_fix_quickfix import client  # noqa: F401 - a fixture
@@ -79,13 +79,13 @@ class Member:
 @pytest.fixture
 def late_cut(monkeypatch):
     """Cut when a reconnect is due: QuickFIX then opens a connection and closes it unused."""
-    cut = Relay.cut
+    cut = CertificationProxy.cut
 
     async def in_the_next_second(relay):
         await asyncio.sleep(1.02 - time.time() % 1)
         await cut(relay)
 
-    monkeypatch.setattr(Relay, "cut", in_the_next_second)
+    monkeypatch.setattr(CertificationProxy, "cut", in_the_next_second)
 
 
 @pytest.mark.usefixtures("late_cut")

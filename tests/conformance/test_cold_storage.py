@@ -7,7 +7,7 @@ import os
 import pytest
 
 from exchange.config.cold_config import ColdConfig
-from exchange.services.runtime.cold.objects import Objects
+from exchange.services.runtime.cold.objects import ColdObjects
 from tests.cold_rig import config_of
 from tests.conformance.postgres import postgres
 from tests.conformance.seaweed import seaweed
@@ -62,5 +62,5 @@ async def test_audit(tmp_path, s3):
 
 def test_a_large_file_is_uploaded_in_parts(tmp_path, s3):
     (path := tmp_path / "day.segment").write_bytes(content := os.urandom(20 << 20))
-    Objects("audit", ColdConfig(**config_of(s3)["cold_storage"]), "").write_file("large", path)
+    ColdObjects("audit", ColdConfig(**config_of(s3)["cold_storage"]), "").write_file("large", path)
     assert list(objects_under(s3, "venue/large/day-").values()) == [content]

@@ -8,7 +8,7 @@ from decimal import Decimal
 
 import pytest
 
-from exchange.services.funding.custody import CustodyUnavailable, HttpCustodian
+from exchange.services.funding.custodian_clients import CustodyUnavailable, HttpCustodian
 from exchange.services.funding.payment import Payment
 from exchange.services.runtime.outbound.webhooks import Signer
 from tests.conformance.ethereum import CONFIRMATIONS, OUTSIDE, ethereum, faucet

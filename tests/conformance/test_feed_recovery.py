@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from cli.local.ports import free_port
-from exchange.protocols.moldudp64 import Arbiter
+from exchange.protocols.moldudp64 import LineArbiter
 from tests.exchange.services.consolidator.rig import (
     ccxt_access,
     fix_feed,
@@ -64,7 +64,7 @@ async def test_books_and_marks_recover(tmp_path, monkeypatch):
             await shows("99")
             theirs, ours = out.fork_point(), v.fork_point()
             losses = [
-                lose_one(monkeypatch, Arbiter, "put", bool),
+                lose_one(monkeypatch, LineArbiter, "put", bool),
                 lose_one(monkeypatch, sys.modules["ccxt.pro"].binance, "handle_order_book", bool),
             ]
             await bid("98")

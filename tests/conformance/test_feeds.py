@@ -14,7 +14,7 @@ import pytest
 from msgspec.structs import replace
 
 from chaos.rig.cluster import Cluster
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from exchange.client import Terms
 from exchange.errors import OperatorFault
 from exchange.feeds.market.candles import DAY
@@ -26,12 +26,12 @@ from exchange.model.market.matching_rules import SetIpo
 from exchange.protocols.moldudp64 import join_messages
 from exchange.services.history.dbn import DbnOptions
 from exchange.services.history.export import export, export_definitions
-from exchange.services.history.sql import Selection, database
+from exchange.services.history.sql import ViewFilter, database
 from exchange.services.history.writer import HistoryWriter
-from exchange.services.itch.config import Content
+from exchange.services.itch.config import SessionContent
 from exchange.services.itch.full_feed import FullFeed
 from exchange.services.itch.receiver import Line, Receiver
-from exchange.services.runtime.history.archive import Archive
+from exchange.services.runtime.history.archive import HistoryArchive
 from exchange.services.runtime.history.files import LocalFiles, S3Files
 from tests.conformance.judges import judge_python, program
 from tests.conformance.seaweed import seaweed
@@ -146,7 +146,7 @@ async def test_meatpy_rebuilds_the_book_after_packet_loss_and_a_failover(tmp_pat
 async def test_history_on_s3_exports_dbn_that_databento_reads(tmp_path):
     def exported(files, symbol):
         views = "trades", "quotes", "candles"
-        with database(files, " ".join(views), Selection(symbols=[symbol], interval_ns=DAY)) as db:
+        with database(files, " ".join(views), ViewFilter(symbols=[symbol], interval_ns=DAY)) as db:
             return [export(db, view, tmp_path / f"{view}.dbn", DAY) for view in views]
 
     with seaweed(tmp_path / "s3") as s3:
@@ -180,8 +180,8 @@ async def test_databento_reads_coin_sizes_by_their_definition(tmp_path):
     writer.add(list(map(EventBatch, run.batches)))
     writer.flush()
     directory.mkdir()
-    options = DbnOptions(5, Archive(files))
-    with database(files, "quotes trades", Selection()) as db:
+    options = DbnOptions(5, HistoryArchive(files))
+    with database(files, "quotes trades", ViewFilter()) as db:
         export(db, "quotes", directory / "q.dbn", DAY, options)
         export_definitions(db, "quotes", directory / "d.dbn", options)
     [terms], [quote] = await judge("dbn", *sorted(directory.iterdir()))
@@ -195,7 +195,7 @@ async def test_the_full_message_set_has_the_layouts_of_the_specification(tmp_pat
     run.send(CloseSession(0, "close", "op"), SetIpo(1, 1, "start", "op"))
     run.send(buy(1, "a", 10, 100 * usd), buy(1, "b", 30, 100 * usd), sell(2, "c", 25, 100 * usd))
     run.send(SetIpo(1, 0, "release", "op"), SetPhase(1, Phase.VOLATILITY_AUCTION, "pause", "op"))
-    feed = FullFeed(MarketImage(), Content(references="order_id"))
+    feed = FullFeed(MarketImage(), SessionContent(references="order_id"))
     blocks = feed.snapshot() + feed.apply_all(list(map(EventBatch, run.batches)))
     (tmp_path / "feed.itch").write_bytes(blocks)
     assert await judge("auctions", tmp_path / "feed.itch") == {

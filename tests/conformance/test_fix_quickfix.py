@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from chaos.rig.cluster import Cluster
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from cli.local.ports import free_port
 from exchange.api.v1.fix_service_pb2 import ResetFixSessionRequest
 from exchange.client import AsyncClient

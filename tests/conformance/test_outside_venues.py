@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from exchange.api.v1.clearing_service_pb2 import GetStatementRequest
 from exchange.client import instrument
 from exchange.client.messages import AccountLimits, Instrument
-from exchange.services.algos.execution.parent import Child
-from exchange.services.algos.venues.markets import Markets
+from exchange.services.algos.execution.parent import ChildOrder
+from exchange.services.algos.venues.markets import RoutedMarkets
 from tests.conformance.judges import public_data
 from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.algos.test_routed_orders import routing
@@ -113,10 +113,10 @@ async def test_orders_are_routed_through_ccxt(tmp_path):
             assert float(summary["realised"]) == pytest.approx(-30.005, abs=0.006)
 
             ctx = v.context("algos")
-            south = (await Markets.open(ctx)).away["south"][1]
+            south = (await RoutedMarkets.open(ctx)).away["south"][1]
             eth = ctx.directory.instrument_by_symbol("ETH-USD")
             await south.book(eth)
-            sent = Child("sent", "south", -1, 10**7, 2900 * 10**9, time.time_ns())
+            sent = ChildOrder("sent", "south", -1, 10**7, 2900 * 10**9, time.time_ns())
             outcome = await south.send(eth, sent)
             assert outcome == await south.resolve(eth, sent) == (10**7, 29 * 10**18, 0, True, "")
             with pytest.raises(ConnectionError, match="OrderNotFound"):

@@ -8,10 +8,10 @@ import subprocess
 import sys
 from contextlib import asynccontextmanager
 
-from chaos.checks.checker import Checker
-from chaos.checks.history import History
+from chaos.checks.checker import HistoryChecker
+from chaos.checks.history import ClientHistory
 from chaos.checks.journal_reader import entries
-from chaos.clients.load import Trader, open_market
+from chaos.clients.load import LoadTrader, open_market
 from chaos.clients.ouch_load import OuchLoad
 from exchange.client import AsyncClient
 from tests.tidy_source import ROOT
@@ -30,11 +30,11 @@ async def exctl(*arguments):
 
 @asynccontextmanager
 async def load(endpoints, members=("trader-a", "trader-b")):
-    history = History()
+    history = ClientHistory()
     async with AsyncClient(endpoints, operator="test", timeout=60) as operator:
         await open_market(operator, members)
     traders = [
-        Trader(endpoints, name, history, seed=seed, commands_per_s=100)
+        LoadTrader(endpoints, name, history, seed=seed, commands_per_s=100)
         for seed, name in enumerate(members)
     ]
     async with asyncio.TaskGroup() as group:
@@ -73,7 +73,7 @@ async def ouch_progress(traders):
 
 def check(data, digest, acknowledged):
     """Replay a stopped node's log from entry 1 with the history checker."""
-    checker = Checker()
+    checker = HistoryChecker()
     checker.replay(entries(data, 1, digest.log_index))
     checker.check_digest(digest.log_index, digest.state_digest.hex(), digest.events_digest.hex())
     checker.check_acknowledged(acknowledged)

@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from cli.exchange import main
-from cli.local.demo_setup import equity
+from cli.local.demo.starter_market import equity
 from cli.local.local_auth import token_path
 from cli.local.local_exchange import read_endpoint
 from exchange.client import Client

@@ -9,8 +9,8 @@ from itertools import permutations
 import pytest
 
 from cli.local.cluster_files import read_nodes
+from cli.local.cluster_membership import write_conversion, write_entry
 from cli.local.config_edits import edited
-from cli.local.member_changes import write_conversion, write_entry
 from cli.local.ports import free_ports
 from exchange.client import AsyncClient
 from exchange.config.cluster_config import REGISTER_FILE, ClusterNode

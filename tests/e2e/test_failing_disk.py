@@ -14,9 +14,9 @@ from typing import Any
 
 import pytest
 
-from chaos.checks.checker import Checker
+from chaos.checks.checker import HistoryChecker
 from chaos.checks.facts import fact_of_report
-from chaos.checks.history import History, Key
+from chaos.checks.history import ClientHistory, CommandKey
 from chaos.checks.journal_reader import entries
 from chaos.rig.process import NodeProcess, Settings
 from exchange.client import (
@@ -47,7 +47,7 @@ async def set_up(endpoint: str) -> None:
         await client.open_session()
 
 
-async def trade_until_it_stops(endpoint: str, history: History) -> list[Any]:
+async def trade_until_it_stops(endpoint: str, history: ClientHistory) -> list[Any]:
     """Enter orders until the node is gone; the commands of unknown outcome."""
     async with (
         AsyncClient(endpoint, member="alice", timeout=2) as client,
@@ -59,23 +59,23 @@ async def trade_until_it_stops(endpoint: str, history: History) -> list[Any]:
                 for n in range(first, first + MESSAGE)
             ]
             for command in commands:
-                history.sent(Key("alice", command.cl_ord_id), "submit")
+                history.sent(CommandKey("alice", command.cl_ord_id), "submit")
             try:
                 results = await session.send(commands)
             except OutcomeUnknownError:
                 for command in commands:
-                    history.unknown(Key("alice", command.cl_ord_id))
+                    history.unknown(CommandKey("alice", command.cl_ord_id))
                 return commands
             for command, result in zip(commands, results, strict=True):
                 facts = [fact_of_report(report) for report in result.reports]
-                history.acknowledged(Key("alice", command.cl_ord_id), facts)
+                history.acknowledged(CommandKey("alice", command.cl_ord_id), facts)
     raise AssertionError(f"the disk took {ORDERS_MAX} orders")
 
 
-async def send_again(endpoint: str, history: History, commands: list[Any]) -> None:
+async def send_again(endpoint: str, history: ClientHistory, commands: list[Any]) -> None:
     async with AsyncClient(endpoint, member="alice") as client:
         for command in commands:
-            key = Key("alice", command.cl_ord_id)
+            key = CommandKey("alice", command.cl_ord_id)
             history.sent(key, "submit")
             outcome = await client.send(command)
             history.acknowledged(key, [fact_of_report(report) for report in outcome.reports])
@@ -86,10 +86,10 @@ async def digest_of(endpoint: str) -> Any:
         return await client.digest()
 
 
-def check(node: NodeProcess, history: History) -> None:
+def check(node: NodeProcess, history: ClientHistory) -> None:
     """Everything acknowledged is in the journal, and the node is where its replay is."""
     digest = asyncio.run(digest_of(node.endpoint))
-    checker = Checker()
+    checker = HistoryChecker()
     checker.replay(entries(node.data_dir, 1, digest.log_index))
     checker.check_digest(digest.log_index, digest.state_digest, digest.events_digest)
     checker.check_acknowledged(history.since(0))
@@ -111,7 +111,7 @@ def test_a_node_whose_disk_cannot_be_written_stops_and_loses_nothing(
     tmp_path: Path, fault: str
 ) -> None:
     node = started(tmp_path, SMALL[fault])
-    history = History()
+    history = ClientHistory()
     try:
         if fault == "no file may grow":
             largest = max(file.stat().st_size for file in (node.data_dir / "log").iterdir())
@@ -139,7 +139,7 @@ def test_a_node_whose_disk_cannot_be_written_stops_and_loses_nothing(
 @pytest.mark.timeout(120)
 def test_below_the_disk_reserve_new_commands_are_refused_and_nothing_else(tmp_path: Path) -> None:
     node = started(tmp_path, {})
-    history = History()
+    history = ClientHistory()
     try:
         order = new_order("ABC", "buy", 1, TICK, cl_ord_id="before")
         asyncio.run(send_again(node.endpoint, history, [order]))

@@ -11,7 +11,7 @@ from chaos.checks.journal_reader import first_index
 from chaos.faults.catalog import FAULTS
 from chaos.faults.fault import RETENTION, SHIM, Fault, nothing
 from chaos.rig import shim
-from chaos.rig.access import Access, draw_tokens
+from chaos.rig.access import ClientAccess, draw_tokens
 from chaos.rig.order_paths import commands_by_path, wait_native
 from chaos.rig.site import loopback
 from chaos.runs.cluster_run import MEMBERS, ClusterRun
@@ -154,7 +154,7 @@ async def test_with_tls_authentication_and_encryption_across_kills(tmp_path):
             node = bent.view.nodes[name]
             assert (node.order_path, node.tls, node.encrypted) == ("native", True, True)
 
-    access = Access(Tls((site.identities / "ca.pem").read_bytes()), tokens)
+    access = ClientAccess(Tls((site.identities / "ca.pem").read_bytes()), tokens)
     site = site._replace(access=access, tables_of=tables_of)
     faults = is_protected, FAULTS["kill_primary"], FAULTS["kill_all"], is_protected
     assert (await survive(tmp_path / "run", *faults, site=site)).ouch_resumed >= 4

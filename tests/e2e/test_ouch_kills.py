@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from chaos.checks.checker import Checker
+from chaos.checks.checker import HistoryChecker
 from chaos.checks.journal_reader import entries
 from chaos.checks.ouch_stream import check_stream
 from chaos.clients.load import open_market
@@ -31,7 +31,7 @@ async def test_no_message_is_lost_repeated_or_changed(tmp_path, request, path):
                 await ouch_progress(traders)
         digest = await admin.digest()
     node.stop()
-    checker = Checker()
+    checker = HistoryChecker()
     checker.replay(entries(node.data_dir, 1, digest.log_index))
     checker.check_digest(digest.log_index, digest.state_digest, digest.events_digest)
     checker.compare_positions()

@@ -19,7 +19,7 @@ from typing import Any
 
 import pytest
 
-from chaos.checks.checker import Checker
+from chaos.checks.checker import HistoryChecker
 from chaos.checks.journal_reader import entries
 from chaos.rig.process import NodeProcess
 from exchange.client import AsyncClient
@@ -89,7 +89,7 @@ async def replay_with_restarts(
 def check_replay(node: NodeProcess, commands: int) -> None:
     """The node's digests are those of an independent replay of its journal from genesis."""
     digest = asyncio.run(digest_of(node.endpoint))
-    checker = Checker()
+    checker = HistoryChecker()
     checker.replay(entries(node.data_dir, 1, digest.log_index))
     checker.check_digest(digest.log_index, digest.state_digest, digest.events_digest)
     checker.compare_positions()

@@ -11,7 +11,7 @@ import pytest
 import tomli_w
 
 from cli.local.cluster_files import DEMO_KINDS, lay_out
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from exchange.api.v1.admin_service_pb2 import KillTarget
 from exchange.client import AsyncClient, Client
 from exchange.client.orders.commands import new_order

@@ -13,7 +13,7 @@ from cli.exctl import main as exctl
 from exchange.client import AsyncClient, SeqNotAvailableError
 from exchange.config.node_config import NodeConfig, RetentionConfig, SnapshotConfig
 from exchange.engine.build import build_engine
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.model.wire.codec import encode_command
 from exchange.node.composition import Node
 from exchange.node.market import pruner
@@ -196,14 +196,14 @@ async def test_a_digest_of_events_that_are_pruned_meanwhile_covers_the_rest(tmp_
     async with running(NodeConfig(str(tmp_path), listen="127.0.0.1:0")) as node:
         await node.core.submit(b"".join(encode_command(c) for c in STOCK), len(STOCK))
         await trade(node, 0, 10)
-        loop, last, read_from = asyncio.get_running_loop(), node.core.last_seq, History.read_from
+        loop, last, read_from = asyncio.get_running_loop(), node.core.last_seq, EventIndex.read_from
 
         def prune_and_read(history, seq):
             asyncio.run_coroutine_threadsafe(history.forget_some(last // 2), loop).result()
             return read_from(history, seq)
 
         with monkeypatch.context() as patch:
-            patch.setattr(History, "read_from", prune_and_read)
+            patch.setattr(EventIndex, "read_from", prune_and_read)
             found = await node.core.events_range(1, last)
         assert 1 < found.oldest_seq <= last // 2
         assert found == await node.core.events_range(found.oldest_seq, last)

@@ -7,7 +7,7 @@ from decimal import Decimal
 import pytest
 
 from chaos.day.comparison import TRADE, differences
-from chaos.day.run import Day
+from chaos.day.run import TradingDayRun
 from chaos.runs.report import DaySummary, day_table
 
 SOURCES = (
@@ -19,7 +19,7 @@ SOURCES = (
 @pytest.mark.long
 @pytest.mark.timeout(1200)
 async def test_every_source_agrees_with_the_log_and_a_false_one_is_caught(tmp_path):
-    day = Day(tmp_path, DaySummary(seed=1, shards=2), print)
+    day = TradingDayRun(tmp_path, DaySummary(seed=1, shards=2), print)
 
     summary = await day.run(rounds=3)
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from cli.recovery.writer import VenueWriter
+from cli.recovery.backup_writer import VenueBackupWriter
 from exchange.client import AsyncClient, Client
 from exchange.config.node_config import EncryptionConfig
 from exchange.engine.build import AUTO, build_engine
@@ -20,11 +20,11 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import InstrumentStatus, Phase
 from exchange.model.money.risk_event import CashAdjusted
 from exchange.model.store.namespaces import MOVES, OUTBOX, PARCELS, RECEIVED
-from exchange.model.store.shard_moves import RUNNING, Move, Total
+from exchange.model.store.shard_moves import RUNNING, SymbolMove, TransferTotal
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.model.units import CASH_DECIMALS
 from exchange.node.backup.create import create_backup
-from exchange.node.backup.cut import Timeline, consistent_cut
+from exchange.node.backup.cut import ShardTimeline, consistent_cut
 from exchange.node.backup.layout import BackupError
 from exchange.node.market.active_rules import ActiveRules
 from storage.marker import MARKER_FILE
@@ -72,7 +72,7 @@ async def copy_shard(rig, name, target):
 @pytest.mark.parametrize("order", [("s1", "s2"), ("s2", "s1")])
 async def test_a_transfer_and_a_move_between_two_copies_are_cut_off(tmp_path, order):
     (tmp_path / "backup").mkdir()
-    writer = VenueWriter(tmp_path / "backup", "")
+    writer = VenueBackupWriter(tmp_path / "backup", "")
     async with sharded(tmp_path) as rig:
         await funded_book(rig)
         await rig.admin.adjust_cash("alice", "alice", "USD", "500", reason="wire")
@@ -103,14 +103,15 @@ async def test_wherever_the_copies_end_the_cut_conserves_cash_and_symbols(tmp_pa
     ends = [range(floors[name], len(states[name])) for name in floors]
     for pair in itertools.product(*ends):
         lines = {
-            x: Timeline(backups[x], floors[x], end) for x, end in zip(floors, pair, strict=True)
+            x: ShardTimeline(backups[x], floors[x], end)
+            for x, end in zip(floors, pair, strict=True)
         }
         cut = consistent_cut(lines)
         moved, held = map(sum, zip(*(states[x][at] for x, at in cut.items()), strict=True))
         home, other = lines.values()
-        credited = other.get(RECEIVED, "s1/alice/alice/USD", Total) or Total()
+        credited = other.get(RECEIVED, "s1/alice/alice/USD", TransferTotal) or TransferTotal()
         waiting = [x for x in home.records[OUTBOX] if int(x.rpartition("/")[2]) > credited.seq]
-        move = home.get(MOVES, "ABC", Move)
+        move = home.get(MOVES, "ABC", SymbolMove)
         if not held:
             assert move.state == RUNNING, pair
             assert lines[move.from_shard].records[PARCELS], pair
@@ -131,7 +132,7 @@ def states_of(backup):
 
 
 async def test_a_shard_of_another_venue_is_refused(tmp_path):
-    writer = VenueWriter(tmp_path, "")
+    writer = VenueBackupWriter(tmp_path, "")
     for number, name in enumerate(("s1", "s2")):
         (tmp_path / name).mkdir()
         async with sharded(tmp_path / name, demo=False) as rig:

@@ -28,7 +28,7 @@ from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, PutReco
 from exchange.model.versions.rules_version import ActivateRules
 from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.services.clearing import requests
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.tables import MIGRATIONS
 from exchange.services.clearing.fold import fold
 
@@ -60,7 +60,7 @@ class ClearedVenue:
 
     def __init__(self, engine, rules, now_ns, observe, *, has_books=True):
         self.engine, self.now_ns, self._observe = engine, now_ns, observe
-        self.books = Books(_database(), {}) if has_books else None
+        self.books = ClearingBooks(_database(), {}) if has_books else None
         self._ids = count(1)
         self.send(cmd.EpochStarted(1, "node"), ActivateRules(rules, *self.by()))
         assert engine.rules_version == rules

@@ -29,10 +29,10 @@ from exchange.rpc.translate.margin import margin_terms_of, matching_rules_of
 from exchange.rpc.translate.perpetuals import changed_terms
 from exchange.rpc.translate.risk import fee_schedule_of
 from exchange.venue.apply import _plan_entries
-from exchange.venue.changes import Changes, merged, record_of
-from exchange.venue.document import TEMPLATES, Source, Venue, read_venue
+from exchange.venue.changes import VenuePlan, merged, record_of
+from exchange.venue.document import TEMPLATES, LoadedVenueFile, Venue, read_venue
 from exchange.venue.instruments import ANY_NAME
-from exchange.venue.state import DEFAULT_RULES, State
+from exchange.venue.state import DEFAULT_RULES, LiveSettings
 
 INSTRUMENT, FUND = 1, 1
 """Ids. A seed lists one instrument, and its first account is the insurance fund."""
@@ -62,9 +62,9 @@ class Setup(NamedTuple):
 def setups_of(name, rules):
     """A setup for each instrument of a venue, without its members and their limits."""
     path = TEMPLATES / f"{name}.toml"
-    source = Source(path, OWN_VENUES[name]) if name in OWN_VENUES else read_venue(path)
-    state = State({}, {}, {}, {}, {}, {}, {}, set(), {}, NEWEST_RULES)
-    _plan_entries(Changes(Mock(), state), source, "")
+    source = LoadedVenueFile(path, OWN_VENUES[name]) if name in OWN_VENUES else read_venue(path)
+    state = LiveSettings({}, {}, {}, {}, {}, {}, {}, set(), {}, NEWEST_RULES)
+    _plan_entries(VenuePlan(Mock(), state), source, "")
     assert not source.errors, source.errors
     indices = {one for one, row in state.rules.items() if row.breaker_scope == BreakerScope.MARKET}
     traded = [symbol for symbol in state.instruments if symbol not in indices]

@@ -10,13 +10,13 @@ import tempfile
 from collections import deque
 from pathlib import Path
 
-from replication.identity import ClusterPlan, Identity, PeerPlan
+from replication.identity import ClusterPlan, PeerPlan, ReplicaIdentity
 from replication.protocol import effects as e
-from replication.protocol.log_stream import SnapshotFacts
+from replication.protocol.log_stream import SnapshotDescriptor
 from replication.protocol.messages import decode, encode
-from replication.protocol.node_state import StoredFacts
+from replication.protocol.node_state import StoredReplicaState
 from replication.protocol.replica import Replica
-from replication.protocol.timing import MS, Timing
+from replication.protocol.timing import MS, ReplicationTiming
 from replication.register import CasOutcome, RegisterValue
 from storage.memory import MemoryJournal
 
@@ -51,11 +51,11 @@ class Node:
         self.boots += 1
         self.halted = ""
         self.drafting = True
-        identity = Identity(
+        identity = ReplicaIdentity(
             "c1", self.lab.generation, self.name, self.kind, self.incarnation,
             self.incarnation * 1_000 + self.boots, "1.0.0", 0, self.began_generation,
         )  # fmt: skip
-        stored = StoredFacts(self.promised, self.stored_committed)
+        stored = StoredReplicaState(self.promised, self.stored_committed)
         self.replica = Replica(
             identity,
             self.lab.plan,
@@ -78,11 +78,11 @@ class Node:
 
     def roles(self) -> list[str]:
         """Roles in the order they were taken."""
-        return [effect.role for effect in self.told if isinstance(effect, e.Role)]
+        return [effect.role for effect in self.told if isinstance(effect, e.RoleChanged)]
 
-    def answers(self) -> list[e.Answer]:
+    def answers(self) -> list[e.AnswerOperator]:
         """Answers to requests."""
-        return [effect for effect in self.told if isinstance(effect, e.Answer)]
+        return [effect for effect in self.told if isinstance(effect, e.AnswerOperator)]
 
     def entries(self) -> list[bytes]:
         """All entries in the journal."""
@@ -93,7 +93,7 @@ class Node:
         index = self.replica.status(self.lab.now).last_index + 1
         epoch = self.replica.role.epoch
         effects = self.replica.propose(self.lab.now, epoch, index, entry)
-        self.write(e.Append([(index, entry)], 0))
+        self.write(e.WriteEntries([(index, entry)], 0))
         self.perform(effects)
         return index
 
@@ -109,13 +109,13 @@ class Node:
             effect = self.held.popleft()
             now = self.lab.now
             match effect:
-                case e.Append():
+                case e.WriteEntries():
                     self.journal.append(effect.entries)
                     self.stored_committed = max(self.stored_committed, effect.committed)
                     last = self.journal.last_index
                     digest = self.journal.last_chain_digest
                     self.perform(self.replica.on_durable(now, last, digest))
-                case e.Truncate():
+                case e.TruncateLog():
                     where = Path(self.lab.directory.name) / self.name
                     self.journal.truncate_suffix(effect.first_removed, where, effect.reason)
                     self.perform(self.replica.on_truncated(now, effect.first_removed))
@@ -138,11 +138,11 @@ class Node:
         for effect in effects:
             self.told.append(effect)
             match effect:
-                case e.Send():
+                case e.SendMessage():
                     self.lab.send(self.name, effect)
-                case e.Append() | e.Truncate() | e.InstallSnapshot():
+                case e.WriteEntries() | e.TruncateLog() | e.InstallSnapshot():
                     self.write(effect)
-                case e.Promise():
+                case e.StorePromise():
                     self.promised = effect.epoch
                 case e.CompareAndSet():
                     self.lab.asked.append((self, effect))
@@ -156,9 +156,9 @@ class Node:
                     self.perform(self.replica.on_chunk_read(self.lab.now, effect, chunk))
                 case e.ClearDoubt():
                     self.doubt = None
-                case e.Hold():
+                case e.HoldSequencing():
                     self.drafting = not effect.on
-                case e.Halt():
+                case e.HaltNode():
                     self.halted = effect.code
                 case e.CloseLink():
                     if self.lab.closes_links:
@@ -172,7 +172,7 @@ class Node:
         """Have a snapshot to give, and drop the log before it."""
         digest = self.journal.chain_digest(log_index)
         self.journal.delete_prefix(log_index + 1)
-        facts = SnapshotFacts(log_index, digest, chunks, b"manifest")
+        facts = SnapshotDescriptor(log_index, digest, chunks, b"manifest")
         self.perform(self.replica.on_snapshot(self.lab.now, facts))
 
 
@@ -184,7 +184,7 @@ class Lab:
         *names: str,
         mode: str = "continue",
         dr: tuple[str, ...] = (),
-        timing: Timing | None = None,
+        timing: ReplicationTiming | None = None,
         generation: int = 1,
     ) -> None:
         self.directory = tempfile.TemporaryDirectory()
@@ -262,7 +262,7 @@ class Lab:
         self.tell_register(node)
         self.link_all()
 
-    def send(self, sender: str, effect: e.Send) -> None:
+    def send(self, sender: str, effect: e.SendMessage) -> None:
         """Put a message on a link."""
         generation = self.links.get(frozenset({sender, effect.peer}))
         if generation is not None:

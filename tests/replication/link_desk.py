@@ -10,13 +10,16 @@ from typing import Any
 
 import pytest
 
-from exchange.native.loop import Wires, why_unavailable
+from exchange.native.loop import WireFactory, why_unavailable
 from replication.links.identity import LinkIdentity, WiresOf
 from replication.links.tls import LinkSettings, TlsEndpoint, TlsLinks
 from tests.waiting import TIMEOUT_S, until
 
 _UNBUILT = pytest.mark.skipif(bool(why_unavailable()), reason="the native path is not built")
-TRANSPORTS = (pytest.param(None, id="python"), pytest.param(Wires, id="native", marks=_UNBUILT))
+TRANSPORTS = (
+    pytest.param(None, id="python"),
+    pytest.param(WireFactory, id="native", marks=_UNBUILT),
+)
 """The values of `wires_of`: for `Channel` and for `NativeChannel`."""
 
 

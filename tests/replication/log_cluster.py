@@ -12,11 +12,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Self
 
-from replication.hooks import Hooks
-from replication.identity import ClusterPlan, Identity, PeerPlan
+from replication.hooks import ReplicationHooks
+from replication.identity import ClusterPlan, PeerPlan, ReplicaIdentity
 from replication.links.memory import MemoryNetwork
-from replication.protocol.log_stream import SnapshotFacts
-from replication.protocol.node_state import StoredFacts
+from replication.protocol.log_stream import SnapshotDescriptor
+from replication.protocol.node_state import StoredReplicaState
 from replication.protocol.replica import Replica
 from replication.register import (
     ConsensusRegister,
@@ -97,7 +97,7 @@ class RegisterOf:
 class NoSnapshots:
     """A node without snapshots."""
 
-    def newest(self) -> SnapshotFacts | None:
+    def newest(self) -> SnapshotDescriptor | None:
         """There is never a snapshot."""
         return None
 
@@ -134,9 +134,11 @@ class LogNode:
         """Start a new replicator on the existing journal."""
         self.boots += 1
         cluster = self.cluster
-        identity = Identity(CLUSTER, 1, self.name, self.kind, self.incarnation, self.boots, "0.1.0")
+        identity = ReplicaIdentity(
+            CLUSTER, 1, self.name, self.kind, self.incarnation, self.boots, "0.1.0"
+        )
         peers = [plan.name for plan in cluster.plan.nodes if plan.name != self.name]
-        stored = StoredFacts(self.promised, self.journal.committed_index)
+        stored = StoredReplicaState(self.promised, self.journal.committed_index)
         now_ns = cluster.clock.monotonic_ns()
         replica = Replica(identity, cluster.plan, self.journal, stored, now_ns)
         self.log = Replicator(
@@ -145,7 +147,7 @@ class LogNode:
             cluster.network.links(self.name, peers),
             cluster.register.seen_by(self.name),
             NoSnapshots(),
-            hooks=Hooks(
+            hooks=ReplicationHooks(
                 promise=self._promise,
                 cut=self._cut,
                 install=lambda work: work(),

@@ -22,7 +22,7 @@ from pysyncobj.transport import Transport
 from replication.links.memory import MemoryLinks, MemoryNetwork
 from replication.raft.core import RaftCore, VoterSettings
 from replication.raft.journal import RaftHalted, RaftJournal
-from replication.raft.lead import patience_s
+from replication.raft.lead import election_timeout_s
 from replication.raft.transport import VoterNode
 
 NAMES = ("a", "b", "c")
@@ -365,7 +365,7 @@ class Cluster:
             voters=NAMES,
             boot=self._boot,
             preferred=preferred,
-            election_s=patience_s(name, NAMES, preferred) if preferred else (0.25, 0.5),
+            election_s=election_timeout_s(name, NAMES, preferred) if preferred else (0.25, 0.5),
             batch_bytes=self._batch_bytes,
         )
         return OurVoter(settings, links, self.disks[name], acknowledge)

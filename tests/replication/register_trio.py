@@ -12,7 +12,7 @@ from unittest import mock
 
 from replication.links.memory import MemoryNetwork
 from replication.links.port import Links
-from replication.raft.file import DiskFile
+from replication.raft.file import MirroredDiskFile
 from replication.raft.register import RaftRegister, RaftSettings
 from replication.register import RegisterValue
 from tests.clock import Clock
@@ -60,7 +60,7 @@ class Trio:
             settings = RaftSettings(
                 name, NAMES, RegisterValue("c1"), preferred=ARBITER, outcome_s=self._outcome_s
             )
-            file = DiskFile(self.folder / f"{name}.log")
+            file = MirroredDiskFile(self.folder / f"{name}.log")
             self.registers[name] = RaftRegister(
                 settings, self._links_of(name), file, on_halt=self.halts.append
             )

@@ -11,11 +11,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from exchange.native.loop import Wires, new_loop, why_unavailable
+from exchange.native.loop import WireFactory, new_loop, why_unavailable
 from replication.lent_log import LentLog
 from replication.links.frames import DATA, FRAME_OVERHEAD, pack_frame
 from replication.protocol import messages as m
-from replication.protocol.grant import Grant
+from replication.protocol.native_grant import NativeGrant
 from storage.env import open_environment
 from storage.errors import DiskFaultError
 from storage.format import next_chain_digest
@@ -51,8 +51,8 @@ def rig(tmp_path):
         journal.append([(1, b"one")])
         digests = [journal.last_chain_digest]
         primary = stack.enter_context(socket.create_connection(server.getsockname()))
-        wire = Wires()(server.accept()[0], server_side=True, queue_bytes=1 << 20)
-        grant = Grant(False, m.encode_head(*AUTHORITY), [("a", 1)], [1], 1, digests[0], 1)
+        wire = WireFactory()(server.accept()[0], server_side=True, queue_bytes=1 << 20)
+        grant = NativeGrant(False, m.encode_head(*AUTHORITY), [("a", 1)], [1], 1, digests[0], 1)
         lent = LentLog(new_loop(0), journal).begin(grant, [wire])
         running = stack.enter_context(ThreadPoolExecutor(1)).submit(lent.run)
         stack.callback(lent.end, "the test is over")

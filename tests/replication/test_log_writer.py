@@ -9,7 +9,7 @@ from pathlib import Path
 from unittest import mock
 
 from replication.log_writer import LogWriter
-from replication.protocol.effects import Append
+from replication.protocol.effects import WriteEntries
 from storage.errors import DiskFaultError
 from storage.memory import MemoryJournal
 from tests.waiting import TIMEOUT_S, until
@@ -29,8 +29,8 @@ class GatedJournal(MemoryJournal):
         super().append(entries, committed=committed)
 
 
-def _one(index: int, committed: int = 0) -> Append:
-    return Append([(index, b"%d" % index)], committed)
+def _one(index: int, committed: int = 0) -> WriteEntries:
+    return WriteEntries([(index, b"%d" % index)], committed)
 
 
 def test_queued_appends_share_a_flush_and_other_work_stays_in_order() -> None:

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from replication import published_log, replicator
+from replication.protocol.disaster_recovery import PROMOTE_SILENCE
 from replication.protocol.effects import CompareAndSet
-from replication.protocol.remote_copy import PROMOTE_SILENCE
 from replication.register import OutcomeUnknown, RegisterValue
 from storage.errors import DiskFaultError
 from storage.segment import read_segment

@@ -14,7 +14,7 @@ import pytest
 
 from exchange.config.node_config import ScrubConfig
 from exchange.node.repair.restart import requested_repair
-from exchange.node.repair.scrub import Scrub
+from exchange.node.repair.scrub import Scrubber
 from storage.data_directory import DataDirectory
 from storage.env import open_environment
 from storage.errors import CorruptionError
@@ -183,7 +183,9 @@ async def test_a_clean_scrub_keeps_the_request_of_a_refused_write(original, tmp_
         with pytest.raises(CorruptionError, match="has a damaged header"):
             data.meta.put_many({"changed": b"2"})
         flip(path / "log/data.mdb", at, 0)
-        scrub = Scrub(ScrubConfig(cpu_percent=100, pause_s=1), data, mock.Mock(), mock.AsyncMock())
+        scrub = Scrubber(
+            ScrubConfig(cpu_percent=100, pause_s=1), data, mock.Mock(), mock.AsyncMock()
+        )
         task = asyncio.create_task(scrub.run(mock.Mock()))
         await eventually(lambda: scrub.finished_s)
         task.cancel()

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Any, cast
 
 from exchange.sequencer.committer import Committer
-from exchange.sequencer.workers import Workers
+from exchange.sequencer.workers import WorkerPool
 
 
 class _Idle(Exception):
@@ -41,7 +41,7 @@ class InlineCommitter(Committer):
 
     def __init__(self, **parts: Any) -> None:
         super().__init__(**parts)
-        self._workers = cast("Workers", _LoopWorkers(self._work_until_idle))
+        self._workers = cast("WorkerPool", _LoopWorkers(self._work_until_idle))
 
     def _work_until_idle(self) -> None:
         with suppress(_Idle):

@@ -17,9 +17,9 @@ from exchange.node.market import snapshot_taker
 SET_MEMBERS = (
     "chaos.outages.virtual.calls.Call",
     "chaos.outages.virtual.loop.Task",
-    "exchange.client.transport.route.Line",
+    "exchange.client.transport.route.NodeConnection",
     "exchange.feeds.readers.event_feed.EventReader",
-    "exchange.services.runtime.cluster.shared_stream.Reader",
+    "exchange.services.runtime.cluster.shared_stream.StreamCursor",
 )
 """These are woken or cancelled in the order of a set, which must not depend on their addresses."""
 

@@ -9,7 +9,7 @@ from cli.framework.confirm import confirm
 from cli.framework.output import warn
 from cli.framework.verb import App
 from exchange.client import AsyncClient, new_id
-from exchange.files.sanctions import Entry
+from exchange.files.sanctions import SanctionsEntry
 from exchange.files.sanctions_lists import INDEXING_S, import_parts
 from exchange.rpc.catalogue import request_for
 
@@ -18,7 +18,7 @@ GUARDED_NAMES = 100
 
 
 def import_list(
-    app: App, name: str, entries: Sequence[Entry], *, dry_run: bool, yes: bool
+    app: App, name: str, entries: Sequence[SanctionsEntry], *, dry_run: bool, yes: bool
 ) -> dict[str, object]:
     """Replace a list unless that is declined; the counts to show."""
     parts = import_parts(name, entries, new_id())

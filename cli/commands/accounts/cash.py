@@ -14,7 +14,7 @@ import click
 from cli.commands.accounts.obligations import exercise, owe, owed
 from cli.framework.output import TABLE, warn
 from cli.framework.params import CODE, NUMBER
-from cli.framework.scales import Scale
+from cli.framework.scales import InstrumentScale
 from cli.framework.times import DATE
 from cli.framework.verb import App, Verb, noun, reason_option, request_id_option, with_app
 from exchange.model.notation.price_scale import PriceScale
@@ -170,7 +170,7 @@ def transfer(
     if house := next((given[x] for x in ("source", "target") if ":" in given[x]), ""):
         raise click.UsageError(f"{house} is not a member's account; use `exctl ledger move`")
     if position:
-        scale = Scale.of(app.run(lambda client: client.get_instrument(asset)))
+        scale = InstrumentScale.of(app.run(lambda client: client.get_instrument(asset)))
         qty = quantity_units(amount, scale.qty_decimals)
         price = price_units(given["price"] or 0, scale.prices)
         legs = [

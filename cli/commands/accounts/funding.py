@@ -14,7 +14,7 @@ from cli.framework.confirm import confirm
 from cli.framework.exit_codes import UNHEALTHY
 from cli.framework.output import TABLE, warn
 from cli.framework.params import CODE, NUMBER
-from cli.framework.tables import column_options
+from cli.framework.spreadsheet_options import column_options
 from cli.framework.times import date_order_option
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app, yes_option
 

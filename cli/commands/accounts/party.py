@@ -9,7 +9,7 @@ from typing import Any
 import click
 
 from cli.framework.confirm import confirm
-from cli.framework.tables import column_options
+from cli.framework.spreadsheet_options import column_options
 from cli.framework.times import date_order_option
 from cli.framework.verb import App, Verb, noun, with_app, yes_option
 

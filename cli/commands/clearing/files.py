@@ -12,7 +12,7 @@ from cli.commands.clearing.calls import account_option, call, from_option, rows,
 from cli.framework.exit_codes import REFUSED, UNHEALTHY
 from cli.framework.output import warn
 from cli.framework.params import NUMBER
-from cli.framework.tables import column_options
+from cli.framework.spreadsheet_options import column_options
 from cli.framework.times import date_order_option
 from cli.framework.verb import App, Verb, member_option, with_app
 from exchange.errors import OperatorFault

@@ -33,7 +33,7 @@ from exchange.files.extras import install_hint
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
-    from exchange.services.audit.heads import Head, PublicKey
+    from exchange.services.audit.heads import PublicKey, SignedTreeHead
     from exchange.services.audit.proofs import Document
 
 audit = noun("audit", "The audit trail: search, receipts, verification.")
@@ -160,7 +160,7 @@ def verify(app: App, /, files: tuple[Path, ...], keys: Path, since: Path | None)
       exctl audit verify tuesday.json --since monday.json --key keys.json
     """
     trusted = _trusted(keys)
-    from exchange.services.audit.proofs import OwnReceipt, Receipt, Segment
+    from exchange.services.audit.proofs import OwnReceipt, Receipt, SegmentHeader
 
     earlier = _read(since, trusted).head if since else None
     for path in files:
@@ -177,7 +177,7 @@ def verify(app: App, /, files: tuple[Path, ...], keys: Path, since: Path | None)
             with _verifying(path):
                 document.verify_extends(earlier)
             result["consistent_with_size"] = earlier.size
-        if isinstance(document, Segment):
+        if isinstance(document, SegmentHeader):
             earlier = document.head
             result |= {"segment": earlier.segment, "first_index": earlier.first}
         app.output.record(result, result)
@@ -197,10 +197,10 @@ def check(app: App, /, keys: Path, since: Path | None, allow_gaps: bool) -> None
     """
     trusted = _trusted(keys)
     from exchange.services.audit import proofs
-    from exchange.services.audit.forks import Continuity
+    from exchange.services.audit.forks import ContinuityCheck
     from exchange.services.audit.heads import NotAuthentic
 
-    earlier, events = _read(since, trusted).head if since else None, Continuity()
+    earlier, events = _read(since, trusted).head if since else None, ContinuityCheck()
     with tempfile.TemporaryFile() as file, _verifying("the audit trail"):
         download(app, timed_request("ReadAuditTrail"), file)
         file.seek(0)
@@ -276,5 +276,5 @@ def _read(path: Path, trusted: list[PublicKey]) -> Document:
         return proofs.verify(file, trusted)
 
 
-def _verdict(signed: Head) -> dict[str, Any]:
+def _verdict(signed: SignedTreeHead) -> dict[str, Any]:
     return {"valid": True, "tree_size": signed.size, "signed": signed.time, "key_id": signed.key_id}

@@ -251,7 +251,7 @@ def train(
     from exchange.files.text import replace_text
     from exchange.services.surveillance import training
 
-    period, sample = range(start or 0, end or time.time_ns()), training.Sample()
+    period, sample = range(start or 0, end or time.time_ns()), training.TrainingSample()
     monitor = _monitor(thresholds, None)
     monitor.on_minute = lambda ts_ns, values: sample.add(values) if ts_ns in period else None
     _replay(app, monitor, period, store)
@@ -266,12 +266,12 @@ def train(
 
 def _monitor(thresholds: Path | None, model: Path | None) -> Monitor:
     from exchange.files.documents import load
-    from exchange.services.surveillance.detection.outliers import Model
+    from exchange.services.surveillance.detection.outliers import OutlierModel
     from exchange.services.surveillance.monitoring.monitor import Monitor
     from exchange.services.surveillance.thresholds import Thresholds
 
     limits = load(thresholds, Thresholds) if thresholds else Thresholds()
-    return Monitor(limits, model=load(model, Model) if model else None)
+    return Monitor(limits, model=load(model, OutlierModel) if model else None)
 
 
 def _replay(
@@ -280,8 +280,8 @@ def _replay(
     from exchange.services.surveillance.backtest import backtest as run
 
     with history_files(app, store) as files:
-        from exchange.services.runtime.history.archive import Archive, check_period
+        from exchange.services.runtime.history.archive import HistoryArchive, check_period
 
-        archive = Archive(files)
+        archive = HistoryArchive(files)
         check_period(archive.segments, period.start, period.stop)
         return run(archive, monitor, period, progress)

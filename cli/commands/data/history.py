@@ -19,14 +19,14 @@ import click
 from cli.framework.output import warn
 from cli.framework.params import Whole
 from cli.framework.times import PAST, show_time
-from cli.framework.verb import App, Verb, code_of, noun, tell, with_app
+from cli.framework.verb import App, Verb, code_of, noun, print_client_error, with_app
 from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
 
 if TYPE_CHECKING:
     from exchange.services.history.dbn import DbnOptions
-    from exchange.services.history.sql import Selection
-    from exchange.services.runtime.history.files import Files
+    from exchange.services.history.sql import ViewFilter
+    from exchange.services.runtime.history.files import HistoryFiles
 
 T = TypeVar("T")
 
@@ -46,7 +46,9 @@ OUT = click.Path(dir_okay=False, path_type=Path)
 
 
 @contextmanager
-def history_files(app: App, store: str | None, symbols: Sequence[str] = ()) -> Iterator[Files]:
+def history_files(
+    app: App, store: str | None, symbols: Sequence[str] = ()
+) -> Iterator[HistoryFiles]:
     """The files of a store, or those of the running service. Any thread may read them.
 
     On a sharded venue they are those of the shard that has the symbols.
@@ -78,7 +80,7 @@ def history_files(app: App, store: str | None, symbols: Sequence[str] = ()) -> I
         else:
             raise OperatorFault(f"{store} holds no history; the default is DATA/services/history")
     except ClientError as error:
-        tell(error)
+        print_client_error(error)
         sys.exit(code_of(error))
     except BrokenPipeError:
         raise
@@ -112,12 +114,12 @@ def _watched(db: Any, work: Callable[[], T]) -> T:
 
 def _selection(
     start: int | None, end: int | None, symbols: Sequence[str], interval: str
-) -> Selection:
+) -> ViewFilter:
     from exchange.feeds.market.candles import period_of
-    from exchange.services.history.sql import Selection
+    from exchange.services.history.sql import ViewFilter
 
-    return Selection(
-        start or 0, Selection().end_ns if end is None else end, symbols, period_of(interval)
+    return ViewFilter(
+        start or 0, ViewFilter().end_ns if end is None else end, symbols, period_of(interval)
     )
 
 
@@ -166,7 +168,7 @@ def export_table(
         from exchange.services.history.dbn import DbnOptions
         from exchange.services.history.export import export_definitions, format_of
         from exchange.services.history.sql import database
-        from exchange.services.runtime.history.archive import Archive
+        from exchange.services.runtime.history.archive import HistoryArchive
 
         is_dbn, selection = format_of(out) == "dbn", _selection(**filters)
         if not is_dbn and (definitions or size_decimals is not None):
@@ -177,7 +179,9 @@ def export_table(
             raise OperatorFault(f"--definitions {definitions} must be another .dbn file")
         views = "quotes trades" if is_dbn and table == "quotes" else table
         with database(files, views, selection, progress) as db:
-            archive = Archive(files) if definitions or (is_dbn and selection.start_ns) else None
+            archive = (
+                HistoryArchive(files) if definitions or (is_dbn and selection.start_ns) else None
+            )
             options = DbnOptions(size_decimals, archive, selection.start_ns)
             _write(app, db, table, out, selection.interval_ns, options)
             if definitions:
@@ -274,16 +278,16 @@ def replay(
       exctl --endpoints 127.0.0.1:7100 watch book ABC
     """
     with history_files(app, store) as files:
-        from exchange.services.marketdata.replay import Replay
-        from exchange.services.runtime.history.archive import Archive
+        from exchange.services.marketdata.replay import MarketReplay
+        from exchange.services.runtime.history.archive import HistoryArchive
 
-        archive, last_ns = Archive(files), time.time_ns() if end is None else end - 1
+        archive, last_ns = HistoryArchive(files), time.time_ns() if end is None else end - 1
         image = archive.opening(start or 0, last_ns, progress)
         if wait_for:  # nobody can subscribe to a symbol that is not listed yet
             image = archive.with_listings(image, last_ns)
 
         async def serve() -> None:
-            server = Replay(image)
+            server = MarketReplay(image)
             try:
                 endpoint = await server.start(port)
                 app.output.item({"endpoint": endpoint}, f"replaying on {endpoint}")

@@ -21,7 +21,7 @@ symbols_argument = click.argument("symbols", nargs=-1)
 Cells = dict[str, object]
 
 
-class Units:
+class InstrumentDisplay:
     """Formats an instrument's prices, quantities and candles for the market data commands."""
 
     def __init__(self, instrument: Any) -> None:
@@ -48,19 +48,21 @@ def _show(
     app: App,
     name: str,
     ask: Callable[[AsyncClient], Any],
-    cells: Callable[[Any, Units], Cells],
+    cells: Callable[[Any, InstrumentDisplay], Cells],
     symbol: str = "",
 ) -> None:
     """Print the rows of a call, or follow a stream."""
 
     async def work(client: AsyncClient) -> None:
         units = (
-            {} if symbol else {one.symbol: Units(one) for one in await client.list_instruments()}
+            {}
+            if symbol
+            else {one.symbol: InstrumentDisplay(one) for one in await client.list_instruments()}
         )
 
         async def cells_of(row: Any) -> Cells:
             if (key := symbol or row.symbol) not in units:
-                units[key] = Units(await client.get_instrument(key))
+                units[key] = InstrumentDisplay(await client.get_instrument(key))
             return cells(row, units[key])
 
         if not isinstance(source := ask(client), Awaitable):
@@ -96,7 +98,7 @@ def quote(app: App, symbols: Sequence[str], watch: bool) -> None:
       exctl -o jsonl quote --watch
     """
 
-    def cells(row: Any, units: Units) -> Cells:
+    def cells(row: Any, units: InstrumentDisplay) -> Cells:
         found: Cells = {"symbol": row.symbol}
         for name in ("bid", "ask", "last"):
             found[name] = units.price(getattr(row, f"{name}_price"))
@@ -127,7 +129,7 @@ def stats(app: App, symbols: Sequence[str], window: str | None, watch: bool) -> 
             return client.watch_statistics(*symbols)
         return client.statistics(*symbols, window=window or "24h")
 
-    def cells(row: Any, units: Units) -> Cells:
+    def cells(row: Any, units: InstrumentDisplay) -> Cells:
         period = units.candle(row.rolling if window else row.day)
         return {"symbol": row.symbol, "previous": units.price(row.previous_close), **period}
 
@@ -170,7 +172,7 @@ def candles(
             symbol, interval, start_ns=start or 0, end_ns=end or 0, limit=limit, adjusted=adjusted
         )
 
-    def cells(row: Any, units: Units) -> Cells:
+    def cells(row: Any, units: InstrumentDisplay) -> Cells:
         return {"time": show_time(row.start_ns), **units.candle(row)}
 
     _show(app, "candles", ask, cells, symbol)
@@ -190,7 +192,7 @@ def queue(app: App, order_id: int, member: str | None) -> None:
 
     async def work(client: AsyncClient) -> None:
         found = await client.queue_position(order_id)
-        units = Units(await client.get_instrument(found.symbol))
+        units = InstrumentDisplay(await client.get_instrument(found.symbol))
         app.output.record(found, {"symbol": found.symbol, **_order_cells(found.order, units)})
 
     app.run(work, member=member)
@@ -201,12 +203,12 @@ def write_orders(app: App, book: Any, instrument: Any) -> None:
     if not app.output.is_table:
         app.output.record(book, {})
         return
-    units, sides = Units(instrument), {"buy": book.bids, "sell": book.asks}
+    units, sides = InstrumentDisplay(instrument), {"buy": book.bids, "sell": book.asks}
     rows = [{"side": side, **_order_cells(one, units)} for side in sides for one in sides[side]]
     app.output.items("orders", rows)
 
 
-def _order_cells(order: Any, units: Units) -> Cells:
+def _order_cells(order: Any, units: InstrumentDisplay) -> Cells:
     return {
         "price": units.price(order.price),
         "qty": units.qty(order.qty),
@@ -233,7 +235,7 @@ def quality(app: App, symbols: Sequence[str], window: str | None, size: str | No
     def ask(client: AsyncClient) -> Any:
         return client.market_quality(*symbols, window=window or "", impact_qty=size or "")
 
-    def cells(row: Any, _: Units) -> Cells:
+    def cells(row: Any, _: InstrumentDisplay) -> Cells:
         names = [field.name for field in row.DESCRIPTOR.fields if field.has_presence]
         measures = {
             n: Decimal(f"{getattr(row, n):.2f}") if row.HasField(n) else None for n in names

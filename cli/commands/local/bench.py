@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from cli.bench.load import Send
-    from cli.bench.targets import Target
+    from cli.bench.targets import BenchTarget
     from exchange.client import AsyncClient
 
 RATE = Whole(1, 200_000)
@@ -28,7 +28,7 @@ def _rates(ctx: click.Context, param: click.Parameter, value: str) -> list[int]:
 
 
 def _prepare(
-    app: App, target: Target, mix: str, *, symbol: str, price: str | None, member: str | None
+    app: App, target: BenchTarget, mix: str, *, symbol: str, price: str | None, member: str | None
 ) -> tuple[Callable[..., Awaitable[list[Send]]], str]:
     """The function that opens the sessions of a mix, and the confirmation's remark on that mix."""
     from cli.bench.load import passive_order
@@ -126,26 +126,26 @@ def bench_command(
       exchange bench ABC --protocol fix --sessions 32 --keys keys.txt --sustain 30s
       exchange bench ABC --mix maker --protocol ouch --sessions 2 --keys keys.txt
     """
-    from cli.bench.load import Load, Step, verdict
+    from cli.bench.load import LoadGenerator, RateResult, verdict
     from cli.bench.plot import plot
-    from cli.bench.targets import Target, check_logins, logins_of
+    from cli.bench.targets import BenchTarget, check_logins, logins_of
 
     if path.suffix.lower() != ".svg" or not path.parent.is_dir():
         raise click.UsageError(f"--plot {path} must be an .svg file in a folder that exists")
     logins = logins_of(keys, app.connection, protocol, member)
-    target = Target(protocol or "grpc", sessions, logins, address, comp_id)
+    target = BenchTarget(protocol or "grpc", sessions, logins, address, comp_id)
     check_logins(target)
     total = sum(rates) * (duration + (sustain or 0))
     opener, effect = _prepare(app, target, mix, symbol=symbol, price=price, member=member)
     warning = f"up to {total:,.0f} orders in {symbol} will enter the log and audit trail{effect}"
     confirm(warning, symbol, yes=yes)
-    steps: list[Step] = []
+    steps: list[RateResult] = []
 
     async def load(client: AsyncClient) -> None:
         async with AsyncExitStack() as stack:
             senders = await opener(stack, client, app.connection, target)
             observer = await stack.enter_async_context(app.connection.client(routed=False))
-            run = Load(observer, senders, batches=protocol is None and mix == "new")
+            run = LoadGenerator(observer, senders, batches=protocol is None and mix == "new")
             async for step in run.measure(rates, duration, sustain):
                 click.echo(f"{step.rate:,} orders/s: median {step.p50_us:,} us", err=True)
                 steps.append(step)

@@ -65,7 +65,7 @@ def _stop_orphans(data: Path, wait: float) -> bool:
     """Stop the nodes and shards whose supervisor was killed. Returns whether there were any."""
     from cli.local.cluster_files import is_cluster, read_nodes
     from cli.local.shard_files import is_sharded, local_shards
-    from cli.local.supervisor import stop_orphans
+    from cli.local.up.supervisor import stop_orphans
 
     shards = local_shards(data) if is_sharded(data) else []
     clusters = [path for path in (data, *(shard.data for shard in shards)) if is_cluster(path)]

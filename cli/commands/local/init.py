@@ -13,7 +13,7 @@ from cli.local.local_exchange import DEFAULT_PORT
 from exchange.errors import OperatorFault
 
 if TYPE_CHECKING:
-    from cli.deployment.helm_values import Release
+    from cli.deployment.helm_values import HelmRelease
     from exchange.config.cluster_config import ClusterNode
 
 SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
@@ -112,7 +112,7 @@ def init_command(
       exchange init prod --kubernetes trading --s3 s3://venue/prod --s3-credentials aws.env
       exchange init s2 --hosts d.example.com,e.example.com,f.example.com --shard-of prod
     """
-    from cli.deployment.helm_values import Release, write_shard_values, write_values
+    from cli.deployment.helm_values import HelmRelease, write_shard_values, write_values
     from cli.deployment.installers import write_installers
     from cli.deployment.layouts import choose_layout
     from cli.deployment.log_limits import edition_of, retention_tables
@@ -122,7 +122,7 @@ def init_command(
     from cli.local.host_files import place_nodes, write_cluster
 
     _check_options(click.get_current_context().params)
-    release = Release.parse(kubernetes) if kubernetes else None
+    release = HelmRelease.parse(kubernetes) if kubernetes else None
     chosen = choose_layout(layout, edition, venue)
     parts = [f"{directory.resolve().name}-{name}" if venue else name for name, _ in chosen.kinds]
     names = release.hosts(parts) if release else [host.strip() for host in hosts.split(",")]
@@ -228,7 +228,7 @@ def _add_context(context: str, nodes: list[ClusterNode], keys: Path) -> bool:
     return is_first
 
 
-def _show_s3_steps(directory: Path, release: Release | None, *, has_credentials: bool) -> None:
+def _show_s3_steps(directory: Path, release: HelmRelease | None, *, has_credentials: bool) -> None:
     from cli.deployment.installers import INSTALL_DIR, S3_ENVIRONMENT
     from cli.deployment.object_store import ENVIRONMENT_FILE
 
@@ -245,7 +245,7 @@ def _show_s3_steps(directory: Path, release: Release | None, *, has_credentials:
 
 
 def _show_next_steps(
-    directory: Path, nodes: list[ClusterNode], release: Release | None, *, is_shard: bool
+    directory: Path, nodes: list[ClusterNode], release: HelmRelease | None, *, is_shard: bool
 ) -> None:
     from cli.deployment.helm_values import VALUES_FILE
     from cli.deployment.installers import INSTALL_DIR

@@ -12,7 +12,7 @@ from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.port import REFERENCE
 from exchange.errors import InvariantViolation, OperatorFault
 from exchange.files.text import replace_text
-from exchange.scenario import Difference, Outcome, parse, run
+from exchange.scenario import Difference, ScenarioResult, parse, run
 
 NATIVE = "native"
 BOTH = "both"
@@ -96,7 +96,7 @@ def _write(path: Path, text: str) -> None:
         raise OperatorFault(f"{path}: cannot be written: {error.strerror}") from error
 
 
-def _report(path: Path, outcome: Outcome, *, rewrite: bool) -> int:
+def _report(path: Path, outcome: ScenarioResult, *, rewrite: bool) -> int:
     """Print the outcome of one file; its exit status."""
     if not outcome.differences:
         click.echo(f"{path}: {outcome.command_count} commands, all hold")

@@ -12,7 +12,7 @@ import click
 
 from cli.framework import exit_codes
 from cli.framework.logs import start_logging
-from cli.local.start_notices import warn_without_native_engine
+from cli.local.up.start_notices import warn_without_native_engine
 
 if TYPE_CHECKING:
     from exchange.node.composition import AnyNode

@@ -13,7 +13,7 @@ from cli.framework import exit_codes
 from cli.framework.logs import start_logging
 from cli.framework.verb import noun
 from cli.local.local_exchange import DEFAULT_DATA, home_endpoint, running
-from cli.local.service_process import SERVICES_FILE
+from cli.local.up.service_process import SERVICES_FILE
 
 service = noun("service", "Services around the cluster: run, list.")
 

@@ -16,12 +16,12 @@ from cli.framework import exit_codes
 from cli.framework.params import EDITION, NUMBER, Whole
 from cli.local.local_auth import has_auth, local_token, token_source, turn_on_auth
 from cli.local.local_edition import settle_edition
-from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, Running, running
+from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, RunningExchange, running
 from cli.local.own_clients import TOKEN
 from cli.local.paper_venue import PaperVenue
 from cli.local.ports import FREE_PORTS_FILE
-from cli.local.service_process import services_notice
-from cli.local.start_notices import (
+from cli.local.up.service_process import services_notice
+from cli.local.up.start_notices import (
     describe_single_demo,
     warn_of_other_context,
     warn_without_native_engine,
@@ -197,7 +197,7 @@ class _UpOptions:
 
 
 def _start_in_background(options: _UpOptions) -> int:
-    from cli.local.detached import detach
+    from cli.local.up.detached import detach
 
     exit_status = detach(options.data, options.arguments(), is_new=options.is_new)
     if exit_status == exit_codes.OK:
@@ -207,9 +207,9 @@ def _start_in_background(options: _UpOptions) -> int:
 
 def _run_in_this_process(options: _UpOptions, log: Path | None) -> int:
     from cli.local.shard_files import venue_of
-    from cli.local.up_cluster import run_cluster
-    from cli.local.up_shards import run_shards
-    from cli.local.up_single import run_single
+    from cli.local.up.cluster import run_cluster
+    from cli.local.up.shards import run_shards
+    from cli.local.up.single_node import run_single
 
     data = options.data
     if token_source(data) or (options.auth and not has_auth(data)):
@@ -217,7 +217,7 @@ def _run_in_this_process(options: _UpOptions, log: Path | None) -> int:
     TOKEN.set(local_token(data))
     edition = options.edition
     if options.demo_seed is not None and options.is_new:
-        from cli.local.demo_history import backdate
+        from cli.local.demo.past_days import backdate
         from exchange.model.venue.editions import NEWEST_EDITION
 
         click.echo("demo: starting the nodes", err=True)
@@ -248,7 +248,9 @@ def _port_of(data: Path, port: int) -> int:
     return 0 if is_default and (data / FREE_PORTS_FILE).exists() else port
 
 
-def _report_running(data: Path, exchange: Running, edition: str | None, *, auth: bool) -> int:
+def _report_running(
+    data: Path, exchange: RunningExchange, edition: str | None, *, auth: bool
+) -> int:
     """Describe the exchange that already runs, and start its stopped nodes."""
     if auth and not has_auth(data):
         raise click.ClickException(f"{data} runs without authentication; `exchange down` it first")
@@ -270,16 +272,16 @@ def _report_started(data: Path, shards: int, *, single: bool) -> None:
     """Repeat the notices and warnings that a detached start has written to its log."""
     click.echo(services_notice(data), nl=False)
     if shards:
-        from cli.local.up_shards import tell_stopped_shards
+        from cli.local.up.shards import warn_of_stopped_shards
 
-        tell_stopped_shards(data)
+        warn_of_stopped_shards(data)
     elif not single:
-        from cli.local.up_cluster import tell_pause, tell_stopped
+        from cli.local.up.cluster import warn_of_pause, warn_of_stopped_nodes
 
-        tell_stopped(data)
+        warn_of_stopped_nodes(data)
         cluster = running(data)
         if cluster is not None:
-            tell_pause(cluster.endpoint, local_token(data))
+            warn_of_pause(cluster.endpoint, local_token(data))
 
 
 def _refuse_open_survivors(data: Path) -> None:
@@ -296,12 +298,12 @@ def _start_stopped(data: Path) -> int:
     from cli.local.shard_files import is_sharded
 
     if is_sharded(data):
-        from cli.local.up_shards import start_stopped_shards
+        from cli.local.up.shards import start_stopped_shards
 
         return start_stopped_shards(data)
     if not is_cluster(data):
         return exit_codes.OK
-    from cli.local.up_cluster import start_stopped
+    from cli.local.up.cluster import start_stopped
 
     return start_stopped(data)
 

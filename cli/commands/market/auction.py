@@ -11,7 +11,7 @@ from cli.commands.market.trading_status import follow_status
 from cli.framework import exit_codes
 from cli.framework.output import enum_name, warn
 from cli.framework.params import Whole
-from cli.framework.scales import Scale
+from cli.framework.scales import InstrumentScale
 from cli.framework.times import show_time
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app
 
@@ -57,7 +57,9 @@ def show(app: App, symbol: str) -> None:
 
     async def work(client: AsyncClient) -> None:
         told = await client.trading_state(symbol)
-        app.output.record(told, _cells(told, Scale.of(await client.get_instrument(symbol))))
+        app.output.record(
+            told, _cells(told, InstrumentScale.of(await client.get_instrument(symbol)))
+        )
 
     app.run(work)
 
@@ -140,7 +142,7 @@ def uncross(app: App, symbol: str, request_id: str | None) -> None:
         sys.exit(exit_codes.REFUSED)
 
 
-def call_cells(told: Any, scale: Scale) -> dict[str, object]:
+def call_cells(told: Any, scale: InstrumentScale) -> dict[str, object]:
     """The phase and what a call indicates, from a trading state or status."""
     side = enum_name(told, "imbalance_side")
     imbalance = scale.qty(int(told.imbalance_qty or 0))
@@ -152,7 +154,7 @@ def call_cells(told: Any, scale: Scale) -> dict[str, object]:
     }
 
 
-def _cells(told: Any, scale: Scale) -> dict[str, object]:
+def _cells(told: Any, scale: InstrumentScale) -> dict[str, object]:
     least = told.rules.min_closing_qty
     return {
         **call_cells(told, scale),

@@ -9,7 +9,7 @@ import click
 from cli.framework.confirm import confirm
 from cli.framework.output import enum_name
 from cli.framework.params import Whole
-from cli.framework.scales import Scale, Scales, scales_of
+from cli.framework.scales import InstrumentScale, Scales, scales_of
 from cli.framework.times import LENGTH, show_span, show_time
 from cli.framework.verb import App, Verb, noun, request_id_option, with_app, yes_option
 
@@ -106,7 +106,7 @@ def rules_show(app: App, symbol: str) -> None:
 
     async def work(client: AsyncClient) -> None:
         told = await client.dark_book(symbol)
-        scale = Scale.of(await client.get_instrument(symbol))
+        scale = InstrumentScale.of(await client.get_instrument(symbol))
         standing = [_interest(row, scale) for row in told.indications]
         cells = {
             "symbol": symbol,
@@ -158,13 +158,13 @@ def _line(message: SubscribeIndicationsResponse, scales: Scales) -> str:
     return f"{message.seq} {', '.join(told)}"
 
 
-def _interest(row: Indication, scale: Scale) -> str:
+def _interest(row: Indication, scale: InstrumentScale) -> str:
 
     side = enum_name(row, "side") or "either side"
     return f"{side} {scale.qty(row.qty):f}" if row.qty else f"{side} gone"
 
 
-def _session(row: CrossingSession, scale: Scale) -> str:
+def _session(row: CrossingSession, scale: InstrumentScale) -> str:
 
     volume = scale.qty(int(row.volume))
     return f"{row.symbol} crossed {volume:f} @ {scale.price(row.price):f}"

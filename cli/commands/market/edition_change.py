@@ -17,7 +17,7 @@ from exchange.model.venue.findings import some_of
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
-    from exchange.venue.changes import Changes
+    from exchange.venue.changes import VenuePlan
 
 BEFORE_EDITIONS = ("0.1.", "0.2.", "0.3.")
 
@@ -31,7 +31,7 @@ def show_edition(app: App, before: dict[str, Any], after: dict[str, Any]) -> Non
         app.output.note(f"    {key} {values} ({ends}{row.effect})")
 
 
-async def confirm_edition(app: App, changes: Changes, *, is_file: bool, yes: bool) -> None:
+async def confirm_edition(app: App, changes: VenuePlan, *, is_file: bool, yes: bool) -> None:
     """Return if the edition stays or may change; otherwise end the command."""
     change = next((one for one in changes.items if one.kind == "edition"), None)
     if change is None or change.before is None:

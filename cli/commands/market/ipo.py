@@ -8,7 +8,7 @@ import click
 
 from cli.commands.market.auction import call_cells
 from cli.framework.output import enum_name
-from cli.framework.scales import Scale
+from cli.framework.scales import InstrumentScale
 from cli.framework.verb import App, Verb, member_option, noun, request_id_option, with_app
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ def show(app: App, symbol: str, member: str | None) -> None:
     """
 
     async def work(client: AsyncClient) -> None:
-        scale = Scale.of(await client.get_instrument(symbol))
+        scale = InstrumentScale.of(await client.get_instrument(symbol))
         (status,) = await client.trading_status(symbol)
         state = "collecting orders" if status.ipo else "none"
         app.output.record(status, {"ipo": state, **call_cells(status, scale)})
@@ -68,7 +68,7 @@ def release(app: App, symbol: str, request_id: str | None) -> None:
     async def work(client: AsyncClient) -> None:
         told = await client.release_ipo(symbol, request_id=request_id)
         listed = await client.get_instrument(symbol)
-        price = Scale.of(listed).price(listed.last_px) if listed.last_px else "none"
+        price = InstrumentScale.of(listed).price(listed.last_px) if listed.last_px else "none"
         cells = {"symbol": symbol, "phase": enum_name(listed, "phase"), "last price": price}
         app.output.record(told, cells)
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 from cli.commands.market.halt import CLASSES, class_option, market_option
-from cli.commands.market.schedule_file import Loaded, load, steps_of
+from cli.commands.market.schedule_file import LoadedSchedule, load, steps_of
 from cli.framework import exit_codes
 from cli.framework.confirm import confirm
 from cli.framework.output import TABLE, enum_name, warn
@@ -26,8 +26,8 @@ if TYPE_CHECKING:
     from exchange.client import AsyncClient
     from exchange.client.messages import Instrument
     from exchange.model.enums import AssetClass, Phase
-    from exchange.schedule.document import Document
-    from exchange.schedule.templates import Plan
+    from exchange.schedule.document import ScheduleFile
+    from exchange.schedule.templates import SchedulePlan
 
 TEMPLATES = ("equity", "equity-extended", "crypto")
 CLOCK = click.DateTime(["%H:%M", "%H:%M:%S"])
@@ -112,7 +112,7 @@ def generate(app: App, /, out: Path | None, **asked: Any) -> None:
     app.output.record(told, told)
 
 
-def _generated(asked: dict[str, Any]) -> Document:
+def _generated(asked: dict[str, Any]) -> ScheduleFile:
     from msgspec.structs import replace
 
     from exchange.schedule import generation
@@ -196,9 +196,9 @@ def schedule_set(
         raise click.UsageError("name a FILE, or --step once or more")
     now_ns = time.time_ns()
     document = load(file) if file else steps_of(steps)
-    loaded = Loaded.of(document, now_ns, **asked)
+    loaded = LoadedSchedule.of(document, now_ns, **asked)
     if document.template_sessions:
-        loaded = Loaded.of(document, now_ns, app.run(_edition), **asked)
+        loaded = LoadedSchedule.of(document, now_ns, app.run(_edition), **asked)
     met = app.run(lambda client: _judge(client, loaded, now_ns))
     for line in loaded.misfits(met.phases, now_ns):
         warn(line)
@@ -213,7 +213,7 @@ def schedule_set(
     app.output.record(summary, summary)
 
 
-class Met(NamedTuple):
+class ScheduleImpact(NamedTuple):
     """The present state that a new trading schedule meets: instruments' phases and day ends."""
 
     phases: dict[str, Phase]
@@ -237,7 +237,7 @@ async def _listed(client: AsyncClient) -> list[Instrument]:
     return [row for row in listed if enum_name(row, "status") != "retired"]
 
 
-async def _judge(client: AsyncClient, loaded: Loaded, now_ns: int) -> Met:
+async def _judge(client: AsyncClient, loaded: LoadedSchedule, now_ns: int) -> ScheduleImpact:
     """End the command if the exchange would refuse the schedule, or no instrument is in scope."""
     from exchange.model.enums import Phase
 
@@ -254,11 +254,11 @@ async def _judge(client: AsyncClient, loaded: Loaded, now_ns: int) -> Met:
     states = [state for _, state in found]
     loaded.judge(now_ns, max(state.rules.random_end_max_ns for state in states))
     phases = {symbol: Phase(state.phase) for symbol, state in found}
-    return Met(phases, len(states[0].day_ends_ns))
+    return ScheduleImpact(phases, len(states[0].day_ends_ns))
 
 
-async def _send(client: AsyncClient, loaded: Loaded, request_id: str | None) -> None:
-    plan: Plan = loaded.plan
+async def _send(client: AsyncClient, loaded: LoadedSchedule, request_id: str | None) -> None:
+    plan: SchedulePlan = loaded.plan
     second = None
     if request_id is not None and loaded.ends is not None:
         second = request_id + SUFFIX

@@ -16,15 +16,15 @@ from exchange.model.venue.editions import LIBRARY_EDITION
 
 if TYPE_CHECKING:
     from exchange.model.enums import AssetClass, Phase
-    from exchange.schedule.document import Document
-    from exchange.schedule.templates import Plan
+    from exchange.schedule.document import ScheduleFile
+    from exchange.schedule.templates import SchedulePlan
     from exchange.schedule.timeline import Sessions
 
 NAMED_MAX = 3
 """Instruments that a warning names; of more it tells how many."""
 
 
-def load(path: str) -> Document:
+def load(path: str) -> ScheduleFile:
     """The document of a file, or of stdin for `-`. Raises UsageError."""
     from exchange.schedule.document import read_document
     from exchange.schedule.faults import ScheduleFault
@@ -35,9 +35,9 @@ def load(path: str) -> Document:
         raise click.UsageError(f"{path}: {fault}") from fault
 
 
-def steps_of(texts: tuple[str, ...]) -> Document:
+def steps_of(texts: tuple[str, ...]) -> ScheduleFile:
     """The document of `--step TIME=PHASE[:CALL]`. Raises UsageError."""
-    from exchange.schedule.document import FORMAT, Document, Step
+    from exchange.schedule.document import FORMAT, PhaseStepEntry, ScheduleFile
 
     steps = []
     for text in texts:
@@ -45,12 +45,12 @@ def steps_of(texts: tuple[str, ...]) -> Document:
         if not equals:
             raise click.UsageError(f"--step {text!r} must be TIME=PHASE or TIME=PHASE:CALL")
         phase, _, call = rest.partition(":")
-        steps.append(Step(at, phase, call))
-    return Document(FORMAT, steps=steps)
+        steps.append(PhaseStepEntry(at, phase, call))
+    return ScheduleFile(FORMAT, steps=steps)
 
 
 @dataclass(frozen=True, slots=True)
-class Loaded:
+class LoadedSchedule:
     """A trading schedule that `exctl schedule set` has read, with the instruments it applies to.
 
     Attributes:
@@ -63,9 +63,9 @@ class Loaded:
         sessions: the trading sessions that are sent.
     """
 
-    document: Document
-    whole: Plan
-    plan: Plan
+    document: ScheduleFile
+    whole: SchedulePlan
+    plan: SchedulePlan
     ends: tuple[int, ...] | None
     symbol: str
     asset_class: AssetClass | None
@@ -73,8 +73,8 @@ class Loaded:
 
     @classmethod
     def of(
-        cls, document: Document, now_ns: int, edition: str = LIBRARY_EDITION, **asked: Any
-    ) -> Loaded:
+        cls, document: ScheduleFile, now_ns: int, edition: str = LIBRARY_EDITION, **asked: Any
+    ) -> LoadedSchedule:
         """Read its times and its scope; `asked` are the options of the verb. Raises UsageError."""
         from exchange.schedule.faults import ScheduleFault
         from exchange.schedule.timeline import present_and_future

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from cli.framework.output import enum_name
-from cli.framework.scales import Scale, scales_of
+from cli.framework.scales import InstrumentScale, scales_of
 from cli.framework.verb import App
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ def follow_status(app: App, symbols: Sequence[str], limit: int | None) -> None:
     app.run(work)
 
 
-def status_words(status: TradingStatus, scale: Scale) -> str:
+def status_words(status: TradingStatus, scale: InstrumentScale) -> str:
     """Phase, and what a call indicates or when a halt ends."""
     words = [enum_name(status, "phase")]
     if status.ipo:
@@ -55,7 +55,7 @@ def status_words(status: TradingStatus, scale: Scale) -> str:
     return " ".join(words)
 
 
-def _words(row: TradingStatus | TradingNotice, scale: Scale) -> str:
+def _words(row: TradingStatus | TradingNotice, scale: InstrumentScale) -> str:
     from exchange.client.messages import TradingStatus
 
     if isinstance(row, TradingStatus):
@@ -63,7 +63,7 @@ def _words(row: TradingStatus | TradingNotice, scale: Scale) -> str:
     return f"* {_notice_words(row, scale)}"
 
 
-def _notice_words(row: TradingNotice, scale: Scale) -> str:
+def _notice_words(row: TradingNotice, scale: InstrumentScale) -> str:
     """What happened, in a few words."""
     match row.WhichOneof("notice"):
         case "phase":
@@ -95,12 +95,12 @@ def _notice_words(row: TradingNotice, scale: Scale) -> str:
             return str(other)
 
 
-def _at(volume: str, price: int, scale: Scale) -> str:
+def _at(volume: str, price: int, scale: InstrumentScale) -> str:
 
     return f"{scale.qty(int(volume)):f} @ {scale.price(price):f}"
 
 
-def _imbalance(status: TradingStatus, scale: Scale) -> str:
+def _imbalance(status: TradingStatus, scale: InstrumentScale) -> str:
 
     qty = scale.qty(int(status.imbalance_qty))
     return f"{enum_name(status, 'imbalance_side')} {qty:f}"

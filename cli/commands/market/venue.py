@@ -14,7 +14,7 @@ from cli.commands.market.edition_change import confirm_edition, show_edition
 from cli.framework.confirm import confirm
 from cli.framework.manual_price import confirm_price
 from cli.framework.output import CSV, TABLE, warn
-from cli.framework.tables import column_options
+from cli.framework.spreadsheet_options import column_options
 from cli.framework.times import date_order_option
 from cli.framework.verb import App, Verb, with_app, yes_option
 from exchange.files.safe_text import cell_text
@@ -23,8 +23,8 @@ from exchange.files.text import replace_text
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
     from exchange.client.messages import Instrument
-    from exchange.venue.changes import Change
-    from exchange.venue.document import Source
+    from exchange.venue.changes import PlannedChange
+    from exchange.venue.document import LoadedVenueFile
 
 FILE = click.Path(dir_okay=False, allow_dash=True, path_type=Path)
 dry_run_option = click.option("--dry-run", is_flag=True, help="Validate and show the diff only.")
@@ -163,10 +163,10 @@ def write_instruments(app: App, instruments: list[Instrument]) -> None:
     app.output.table(columns, [[row.get(name) for name in columns] for row in rows])
 
 
-def apply_source(app: App, source: Source, *, dry_run: bool, yes: bool) -> None:
+def apply_source(app: App, source: LoadedVenueFile, *, dry_run: bool, yes: bool) -> None:
     """Validate what was read, show the diff, and send it."""
     from exchange.venue.apply import plan, send
-    from exchange.venue.changes import Stage
+    from exchange.venue.changes import ApplyStage
     from exchange.venue.far_prices import preview_prices, repriced
 
     app.is_strict = True
@@ -193,7 +193,8 @@ def apply_source(app: App, source: Source, *, dry_run: bool, yes: bool) -> None:
         ending = [
             c.name
             for c in items
-            if c.name not in new and (c.stage is Stage.RETIRE or c.after.get("is_open") is False)
+            if c.name not in new
+            and (c.stage is ApplyStage.RETIRE or c.after.get("is_open") is False)
         ]
         await confirm_edition(app, changes, is_file=source.is_venue_file, yes=yes)
         if ending:
@@ -211,7 +212,7 @@ def apply_source(app: App, source: Source, *, dry_run: bool, yes: bool) -> None:
     app.run(work)
 
 
-def _show(app: App, changes: list[Change]) -> None:
+def _show(app: App, changes: list[PlannedChange]) -> None:
     if app.output.form != TABLE:
         rows = [
             {

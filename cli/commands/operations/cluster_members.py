@@ -144,7 +144,7 @@ def convert(app: App, node: str, data: Path, config: Path | None, yes: bool) -> 
       exctl cluster convert arbiter
       exctl cluster convert arbiter --config node.toml
     """
-    from cli.local.member_changes import convert_local, write_conversion
+    from cli.local.cluster_membership import convert_local, write_conversion
 
     cluster = _cluster(data, config)
     kind = _entry(cluster, node).kind
@@ -210,7 +210,7 @@ def _check_dispensable(
 def _change(
     app: App, data: Path, config: Path | None, name: str, entry: ClusterNode | None
 ) -> None:
-    from cli.local.member_changes import change_local, write_entry
+    from cli.local.cluster_membership import change_local, write_entry
 
     with file_errors():
         if config:

@@ -9,7 +9,7 @@ from pathlib import Path
 import click
 
 from cli.framework import exit_codes
-from cli.framework.verb import App, Verb, code_of, tell, with_app
+from cli.framework.verb import App, Verb, code_of, print_client_error, with_app
 
 
 @click.command("digest", cls=Verb)
@@ -57,7 +57,7 @@ def _diff(app: App, left: str, right: str) -> None:
             one, two = (copies.enter_context(open_copy(at, app.connection)) for at in places)
             found = first_difference(one, two)
         except ClientError as error:
-            tell(error)
+            print_client_error(error)
             sys.exit(code_of(error))
     cells: dict[str, object] = {"difference": found.kind, "compared": found.compared}
     if found.subject:

@@ -12,7 +12,16 @@ from cli.commands.operations.status import ask_nodes, register_cells
 from cli.framework import exit_codes
 from cli.framework.confirm import confirm
 from cli.framework.output import warn
-from cli.framework.verb import App, Verb, code_of, noun, reason_option, tell, with_app, yes_option
+from cli.framework.verb import (
+    App,
+    Verb,
+    code_of,
+    noun,
+    print_client_error,
+    reason_option,
+    with_app,
+    yes_option,
+)
 from exchange.model.units import NEVER_MS
 
 if TYPE_CHECKING:
@@ -94,7 +103,7 @@ def promote(app: App, node: str, halted: bool, reason: str, yes: bool) -> None:
     view = ask_nodes(app)
     endpoint = _dr_endpoint(view, node)
     if endpoint in view.errors:
-        tell(view.errors[endpoint])
+        print_client_error(view.errors[endpoint])
         sys.exit(code_of(view.errors[endpoint]))
     if why_not := _who_trades(view, endpoint):
         warn(f"PRIMARY_IS_ALIVE: {why_not}")

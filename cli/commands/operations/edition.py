@@ -64,6 +64,8 @@ def set_edition(app: App, name: str, dry_run: bool, yes: bool) -> None:
       exctl edition set 0.5 --dry-run
       exctl edition set 0.5 --yes
     """
-    from exchange.venue.document import Source, Venue
+    from exchange.venue.document import LoadedVenueFile, Venue
 
-    apply_source(app, Source(Path("edition set"), Venue(edition=name)), dry_run=dry_run, yes=yes)
+    apply_source(
+        app, LoadedVenueFile(Path("edition set"), Venue(edition=name)), dry_run=dry_run, yes=yes
+    )

@@ -14,7 +14,7 @@ from cli.framework.confirm import confirm
 from cli.framework.output import warn
 from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, noun, with_app
-from cli.inspection.offline import data_option, journal_of, storage_errors, told
+from cli.inspection.offline import data_directory_errors, data_option, journal_of, storage_errors
 from cli.inspection.ownership import keeping_owner
 from exchange.files.safe_text import key_values
 
@@ -52,7 +52,7 @@ def verify(app: App, data: Path, quiet: bool) -> None:
     if is_arbiter(data):
         report = of_arbiter(data)
     else:
-        with told(data):
+        with data_directory_errors(data):
             report = with_register(check(data, progress=progress if show_progress else None))
     if show_progress:
         click.echo(err=True)
@@ -146,7 +146,11 @@ def prune(
     from storage.archive import prune as remove
     from storage.data_directory import DataDirectory
 
-    with told(data), keeping_owner(data), DataDirectory.open(data, create=False) as opened:
+    with (
+        data_directory_errors(data),
+        keeping_owner(data),
+        DataDirectory.open(data, create=False) as opened,
+    ):
         first, last = opened.journal.first_index, opened.journal.last_index
         if days is None:
             kept = first_needed(opened)
@@ -203,7 +207,11 @@ def upgrade(app: App, data: Path, yes: bool) -> None:
     from storage.data_directory import DataDirectory
 
     impact = f"the log of {data} is archived; no downgrade is possible afterwards"
-    with told(data), keeping_owner(data), DataDirectory.open(data, create=False) as opened:
+    with (
+        data_directory_errors(data),
+        keeping_owner(data),
+        DataDirectory.open(data, create=False) as opened,
+    ):
         if not has_own_rules(opened):
             confirm(impact, data.resolve().name, yes=yes)
         done = go_on(opened)
@@ -237,7 +245,7 @@ def rebuild_index(app: App, data: Path, yes: bool) -> None:
     from storage.index_reset import reset_index
 
     impact = f"sets the index of {data} aside; the next start replays the log"
-    with told(data), keeping_owner(data):
+    with data_directory_errors(data), keeping_owner(data):
         confirm(impact, data.resolve().name, yes=yes)
         aside = reset_index(data)
     app.output.record({"data": str(data), "set_aside": str(aside)}, {"set aside": aside})
@@ -266,7 +274,7 @@ def accept_loss(app: App, data: Path, yes: bool) -> None:
         impact = f"gives up {loss} in {data}, which may hold acknowledged orders"
         confirm(impact, data.resolve().name, yes=yes)
 
-    with told(data), keeping_owner(data):
+    with data_directory_errors(data), keeping_owner(data):
         last, forks, last_damaged = repair.accept_loss(data, ask)
     outcome = "nothing was lost"
     if last_damaged:

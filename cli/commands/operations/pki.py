@@ -17,7 +17,7 @@ from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, noun, with_app
 
 if TYPE_CHECKING:
-    from cli.security.pki import Identity
+    from cli.security.pki import CertificateInfo
 
 T = TypeVar("T")
 NODES = "n1,n2,arbiter,dr"
@@ -177,7 +177,7 @@ def _names(text: str) -> list[str]:
     return names
 
 
-def _show(app: App, identities: Sequence[Identity]) -> None:
+def _show(app: App, identities: Sequence[CertificateInfo]) -> None:
     now = dt.datetime.now(dt.UTC)
     rows = [
         {

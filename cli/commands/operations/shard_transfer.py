@@ -12,7 +12,7 @@ from cli.framework.confirm import confirm
 from cli.framework.output import warn
 from cli.framework.params import CODE, NUMBER
 from cli.framework.verb import App, Verb, member_option, request_id_option, with_app, yes_option
-from exchange.model.store.shard_moves import RUNNING, Problem
+from exchange.model.store.shard_moves import RUNNING, LostTransfer
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
@@ -112,7 +112,7 @@ def pending(app: App, /, member: str | None) -> None:
         rows += [(x.symbol, "", x.from_shard, x.to_shard) for x in moves if x.state == RUNNING]
         return [dict(zip(("what", "account", "from", "to"), row, strict=True)) for row in rows]
 
-    async def unsettled(client: AsyncClient) -> list[Problem]:
+    async def unsettled(client: AsyncClient) -> list[LostTransfer]:
         from exchange.client import PermissionDeniedError
         from exchange.services.shards.repair import stored_problems
 
@@ -168,7 +168,7 @@ def settle(app: App, accepted: tuple[str, ...], yes: bool) -> None:
     sys.exit(exit_codes.UNHEALTHY if left else exit_codes.OK)
 
 
-def _row(problem: Problem) -> dict[str, str]:
+def _row(problem: LostTransfer) -> dict[str, str]:
     return {
         "what": problem.what,
         "account": problem.account,

@@ -14,7 +14,7 @@ from cli.commands.operations.service import show_services
 from cli.framework import exit_codes
 from cli.framework.output import TABLE, warn
 from cli.framework.params import Seconds
-from cli.framework.verb import App, Verb, code_of, tell, with_app
+from cli.framework.verb import App, Verb, code_of, print_client_error, with_app
 from cli.inspection.valuations import ex_date_notice
 
 if TYPE_CHECKING:
@@ -162,7 +162,7 @@ def ask_nodes(app: App) -> ClusterView:
 
 def _tell_errors(view: ClusterView) -> int:
     for error in view.errors.values():
-        tell(error)
+        print_client_error(error)
     return code_of(next(iter(view.errors.values())))
 
 

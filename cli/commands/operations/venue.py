@@ -20,8 +20,8 @@ from cli.inspection.ownership import keeping_owner
 from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, running
 
 if TYPE_CHECKING:
-    from cli.recovery.restore import Restore
-    from exchange.node.backup.restore import Restored
+    from cli.recovery.restore import VenueRestore
+    from exchange.node.backup.restore import RestoreResult
     from exchange.node.backup.venue_layout import VenueBackup
 
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
@@ -75,9 +75,9 @@ def backup(
       exctl --context prod venue backup s3://backups/prod --dated
     """
     from cli.recovery.backup_record import record_backup
+    from cli.recovery.backup_writer import VenueBackupWriter
     from cli.recovery.local_backup import back_up_files
-    from cli.recovery.remote_backup import Remote
-    from cli.recovery.writer import VenueWriter
+    from cli.recovery.remote_backup import RemoteBackup
     from exchange.node.backup.location import DATED, expire, writing
 
     if app.connection.shard:
@@ -95,8 +95,8 @@ def backup(
         if data:
             made = back_up_files(data, target)
         else:
-            writer = VenueWriter(target, encryption_key)
-            made = Remote(app, writer, services).back_up()
+            writer = VenueBackupWriter(target, encryption_key)
+            made = RemoteBackup(app, writer, services).back_up()
     _describe(app, place, made)
     if made.manifest.missing:
         sys.exit(exit_codes.NOT_CONFIRMED)
@@ -176,7 +176,7 @@ def restore(app: App, /, place: str, **given: Any) -> None:
       exctl venue restore s3://backups/monday --config node.toml --shard s2
     """
     from cli.local.cluster_files import PortTaken
-    from cli.recovery.restore import Restore
+    from cli.recovery.restore import VenueRestore
     from exchange.errors import InvariantViolation
     from exchange.node.backup.layout import BackupError
     from exchange.node.backup.location import reading
@@ -202,7 +202,7 @@ def restore(app: App, /, place: str, **given: Any) -> None:
         with reading(place, given["s3_endpoint"]) as source:
             checked = VenueBackup(source, key)
             cut = checked.cut(time_ns=given["to_time"], seq=given["to_seq"])
-            job = Restore(checked, cut, key, given["keep_databases"], [], given["drill"])
+            job = VenueRestore(checked, cut, key, given["keep_databases"], [], given["drill"])
             try:
                 _carry_out(app, job, shard, given)
             except (PortTaken, InvariantViolation) as error:
@@ -228,7 +228,7 @@ def _has_data(given: dict[str, Any]) -> bool:
     return any(path.name != "lost+found" for path in target.glob("*"))
 
 
-def _carry_out(app: App, job: Restore, shard: str, given: dict[str, Any]) -> None:
+def _carry_out(app: App, job: VenueRestore, shard: str, given: dict[str, Any]) -> None:
     names, data = list(job.cut), given["data"]
     if not data and (shard or len(names) > 1) and shard not in names:
         known = f"name one of {', '.join(names)}" if names[0] else "the backup has no shards"
@@ -251,7 +251,7 @@ def _carry_out(app: App, job: Restore, shard: str, given: dict[str, Any]) -> Non
         warn(text)
 
 
-def _show(app: App, done: dict[str, Restored]) -> None:
+def _show(app: App, done: dict[str, RestoreResult]) -> None:
     rows = [
         {
             "shard": name,

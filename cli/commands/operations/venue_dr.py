@@ -21,7 +21,7 @@ from cli.local.local_exchange import running, stop
 from exchange.model.versions.rules_version import RULES_10
 
 if TYPE_CHECKING:
-    from cli.recovery.failback import Change
+    from cli.recovery.failback import FailbackChange
 
 RESUME = (
     "the market is halted until an operator resumes it: check `exctl status` and, with shards, "
@@ -107,7 +107,7 @@ def failback(app: App, data: Path, promoted: str | None, generation: int | None,
     from cli.inspection.cluster_view import ask_shards
     from cli.local.cluster_files import is_cluster
     from cli.local.shard_files import is_sharded, venue_of
-    from cli.recovery.failback import Promoted, changes_of, members_in, promoted_in
+    from cli.recovery.failback import PromotedNode, changes_of, members_in, promoted_in
 
     if bool(promoted) != bool(generation):
         raise click.UsageError("--promoted and --generation go together")
@@ -119,7 +119,7 @@ def failback(app: App, data: Path, promoted: str | None, generation: int | None,
         if promoted and generation:
             if len({one.cluster_id for one in members}) > 1:
                 raise click.UsageError(f"{data} has several clusters; name one node's folder")
-            leaders = {members[0].cluster_id: Promoted(promoted, generation)}
+            leaders = {members[0].cluster_id: PromotedNode(promoted, generation)}
         else:
             endpoints = ",".join({x.api: 0 for one in members for x in one.cluster.nodes})
             app.connection = replace(app.connection, endpoints=endpoints)
@@ -138,7 +138,7 @@ def failback(app: App, data: Path, promoted: str | None, generation: int | None,
     warn(RESUME)
 
 
-def _on_host(app: App, _data: Path, changes: list[Change]) -> None:
+def _on_host(app: App, _data: Path, changes: list[FailbackChange]) -> None:
     for one in changes:
         if one.member.name == one.promoted.name and running(one.member.data):
             _halt(app, one)
@@ -149,9 +149,9 @@ def _on_host(app: App, _data: Path, changes: list[Change]) -> None:
     )
 
 
-def _on_local_venue(app: App, data: Path, changes: list[Change]) -> None:
-    from cli.local.detached import environment
-    from cli.local.service_process import DATA_DIR
+def _on_local_venue(app: App, data: Path, changes: list[FailbackChange]) -> None:
+    from cli.local.up.detached import environment
+    from cli.local.up.service_process import DATA_DIR
 
     clusters = {one.member.cluster_id: one for one in changes}.values()
     halted = [one for one in clusters if running(one.member.data)]
@@ -176,11 +176,11 @@ def _on_local_venue(app: App, data: Path, changes: list[Change]) -> None:
         _hand_over(app, one)
 
 
-def _endpoints(change: Change) -> str:
+def _endpoints(change: FailbackChange) -> str:
     return ",".join(node.api for node in change.member.cluster.nodes)
 
 
-def _halt(app: App, change: Change) -> None:
+def _halt(app: App, change: FailbackChange) -> None:
     """A market-wide halt of the whole venue: the mirror spreads it to the other shards."""
     from exchange.client import RefusedError
     from exchange.model.store.shards import ALREADY_SO
@@ -196,7 +196,7 @@ def _halt(app: App, change: Change) -> None:
     app.drive(halt)
 
 
-def _change(app: App, changes: list[Change]) -> None:
+def _change(app: App, changes: list[FailbackChange]) -> None:
     for one in changes:
         if (node := running(one.member.data)) and not stop(one.member.data, node, STOP_S):
             raise OSError(f"{one.member.name} (pid {node.pid}) does not stop; no file was changed")
@@ -213,7 +213,7 @@ def _change(app: App, changes: list[Change]) -> None:
     app.output.items("nodes", rows)
 
 
-def _hand_over(app: App, change: Change) -> None:
+def _hand_over(app: App, change: FailbackChange) -> None:
     from cli.inspection.cluster_view import ask_all
 
     connection = replace(app.connection, endpoints=_endpoints(change))

@@ -13,7 +13,7 @@ from cli.commands.data.products import write_orders
 from cli.commands.market.trading_status import status_words
 from cli.framework.output import Output
 from cli.framework.params import Whole
-from cli.framework.scales import Scale
+from cli.framework.scales import InstrumentScale
 from cli.framework.times import PAST
 from cli.framework.verb import App, Verb, with_app
 
@@ -55,9 +55,9 @@ def book(
     if at is not None:
         with history_files(app, store, [symbol]) as files:
             from exchange.services.marketdata.past_book import past_book
-            from exchange.services.runtime.history.archive import Archive
+            from exchange.services.runtime.history.archive import HistoryArchive
 
-            market = Archive(files).market_at(at, progress)
+            market = HistoryArchive(files).market_at(at, progress)
         instrument, found = past_book(market, symbol, depth, by_order=orders)
     elif store:
         raise click.UsageError("--store needs --at TIME")
@@ -70,16 +70,16 @@ def book(
         app.output.record(found, {})
         return
     app.output.note(
-        f"{symbol}  {status_words(found.status, Scale.of(instrument))}  seq {found.seq}"
+        f"{symbol}  {status_words(found.status, InstrumentScale.of(instrument))}  seq {found.seq}"
     )
-    write_levels(app.output, found.bids, found.asks, Scale.of(instrument))
+    write_levels(app.output, found.bids, found.asks, InstrumentScale.of(instrument))
 
 
 def write_levels(
     output: Output,
     bids: Sequence[PriceLevel | Level],
     asks: Sequence[PriceLevel | Level],
-    scale: Scale,
+    scale: InstrumentScale,
 ) -> None:
     """Print both sides of a book next to each other."""
 

@@ -9,7 +9,7 @@ import click
 
 from cli.framework.confirm import confirm
 from cli.framework.params import NUMBER, Whole
-from cli.framework.scales import Scale
+from cli.framework.scales import InstrumentScale
 from cli.framework.verb import App, Verb, reason_option, request_id_option, with_app, yes_option
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ def correct(
     if price is None and qty is None:
         raise click.UsageError("pass --price, --qty or both")
     traded = app.run(lambda client: client.instrument_of_trade(trade_id))
-    units = price_units(price, Scale.of(traded).prices) if price is not None else 0
+    units = price_units(price, InstrumentScale.of(traded).prices) if price is not None else 0
     new_qty = 0
     if qty is not None:
         new_qty = app.units.read(qty, traded.qty_decimals, "--qty", traded.symbol)
@@ -91,8 +91,8 @@ def correct(
         return told.trade
 
     trade, instrument = _found(app, look)
-    now_qty = Scale.of(instrument).qty(new_qty or trade.qty)
-    now_price = Scale.of(instrument).price(units or trade.price)
+    now_qty = InstrumentScale.of(instrument).qty(new_qty or trade.qty)
+    now_price = InstrumentScale.of(instrument).price(units or trade.price)
     impact = f"{_described(trade, instrument)}: will be {now_qty:f} at {now_price:f} for both sides"
     confirm(impact, str(trade_id), yes=yes)
     told = app.run(
@@ -115,7 +115,10 @@ def _found(app: App, look: Look) -> tuple[TradeParties, Instrument]:
 
 def _described(trade: TradeParties, instrument: Instrument) -> str:
 
-    qty, price = Scale.of(instrument).qty(trade.qty), Scale.of(instrument).price(trade.price)
+    qty, price = (
+        InstrumentScale.of(instrument).qty(trade.qty),
+        InstrumentScale.of(instrument).price(trade.price),
+    )
     return (
         f"trade {trade.trade_id}, {trade.symbol} {qty:f} at {price:f}, "
         f"{trade.buyer}/{trade.buyer_account} bought from {trade.seller}/{trade.seller_account}"

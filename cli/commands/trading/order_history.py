@@ -10,7 +10,7 @@ import click
 from cli.commands.trading.order_reason import last_reason
 from cli.framework.output import enum_name
 from cli.framework.params import Whole
-from cli.framework.scales import Scale
+from cli.framework.scales import InstrumentScale
 from cli.framework.times import PAST
 from cli.framework.verb import App, Verb, member_option, with_app
 from exchange.model.notation.price_scale import PriceScale
@@ -47,10 +47,10 @@ def _period(since: int | None, until: int | None, **others: Any) -> dict[str, An
     }
 
 
-def scale_of(row: Any) -> Scale:
+def scale_of(row: Any) -> InstrumentScale:
     """The units of a stored row."""
     terms = row.display
-    return Scale(terms.qty_decimals, PriceScale(terms.price_decimals, terms.price_offset))
+    return InstrumentScale(terms.qty_decimals, PriceScale(terms.price_decimals, terms.price_offset))
 
 
 def order_cells(record: OrderRecord) -> dict[str, object]:
@@ -107,7 +107,9 @@ async def find_order(
     if record.order.order_id:
         record.cancel_reason = cast("Any", await last_reason(client, record.order))
     if record.order.symbol:
-        scale = Scale.of(await client.get_instrument(record.order.symbol)).at(record.order)
+        scale = InstrumentScale.of(await client.get_instrument(record.order.symbol)).at(
+            record.order
+        )
         record.display.qty_decimals = scale.qty_decimals
         record.display.price_decimals, record.display.price_offset = scale.prices
     else:

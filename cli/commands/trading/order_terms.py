@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from cli.framework.params import NUMBER, Whole
-from cli.framework.scales import Scale
+from cli.framework.scales import InstrumentScale
 from cli.framework.times import MOMENT
 from exchange.model.enums import OrderFlag, OrdType, StpMode, TrailUnit
-from exchange.model.orders.term_table import FLAGS, NAMED_TERMS, Term, Unit
+from exchange.model.orders.term_table import FLAGS, NAMED_TERMS, Term, TermUnit
 
 if TYPE_CHECKING:
     from exchange.client import Terms
@@ -27,13 +27,13 @@ def _choice(kind: type[IntEnum]) -> click.Choice[str]:
 
 
 def _term_option(term: Term) -> Decorated:
-    forms: dict[Unit, dict[str, Any]] = {
-        Unit.TRAIL: {"metavar": "PRICE|NNbp"},
-        Unit.QUANTITY: {"metavar": "QTY"},
-        Unit.ID: {"metavar": "ID", "default": "" if term.option == "oco" else None},
-        Unit.CASH: {"type": NUMBER},
-        Unit.COUNT: {"type": Whole(0), "default": 0},
-        Unit.CHOICE: {"type": _choice(term.choices)},
+    forms: dict[TermUnit, dict[str, Any]] = {
+        TermUnit.TRAIL: {"metavar": "PRICE|NNbp"},
+        TermUnit.QUANTITY: {"metavar": "QTY"},
+        TermUnit.ID: {"metavar": "ID", "default": "" if term.option == "oco" else None},
+        TermUnit.CASH: {"type": NUMBER},
+        TermUnit.COUNT: {"type": Whole(0), "default": 0},
+        TermUnit.CHOICE: {"type": _choice(term.choices)},
     }
     form = forms.get(term.unit, {"metavar": "PRICE"})
     return click.option(f"--{term.option.replace('_', '-')}", help=term.summary, **form)
@@ -113,10 +113,10 @@ def instructions_of(given: dict[str, Any]) -> dict[str, Any]:
     }
 
 
-def term_cells(order: Order, scale: Scale) -> dict[str, object]:
+def term_cells(order: Order, scale: InstrumentScale) -> dict[str, object]:
     """The terms and flags that an order has, under their `option` names in the term table."""
     cells: dict[str, object] = {}
-    forms: dict[Unit, Callable[[Any], object]] = {Unit.ID: str, Unit.CHOICE: str.lower}
+    forms: dict[TermUnit, Callable[[Any], object]] = {TermUnit.ID: str, TermUnit.CHOICE: str.lower}
     for term in NAMED_TERMS:
         if value := getattr(order.terms, term.name):
             shown = term.shown(value, scale.prices, scale.qty_decimals)

@@ -8,7 +8,7 @@ import click
 
 from cli.framework.output import enum_name
 from cli.framework.params import Whole
-from cli.framework.scales import Scale
+from cli.framework.scales import InstrumentScale
 from cli.framework.verb import App, Verb, with_app
 
 if TYPE_CHECKING:
@@ -41,8 +41,8 @@ def trades(app: App, symbol: str, limit: int) -> None:
         {
             "trade": lambda row: row.trade_id,
             "seq": lambda row: row.seq,
-            "price": lambda row: Scale.of(instrument).price(row.price),
-            "qty": lambda row: Scale.of(instrument).at(row).qty(row.qty),
+            "price": lambda row: InstrumentScale.of(instrument).price(row.price),
+            "qty": lambda row: InstrumentScale.of(instrument).at(row).qty(row.qty),
             "aggressor": lambda row: enum_name(row, "aggressor"),
             "type": lambda row: enum_name(row, "exec_type"),
             "book": lambda row: enum_name(row, "book"),

@@ -11,7 +11,7 @@ from cli.commands.trading.book import DEPTH, write_levels
 from cli.commands.trading.reports import report_line
 from cli.framework.output import enum_name, is_fancy
 from cli.framework.params import Whole
-from cli.framework.scales import Scale, scales_of
+from cli.framework.scales import InstrumentScale, scales_of
 from cli.framework.verb import App, Verb, member_option, noun, with_app
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ def watch_book(app: App, symbol: str, depth: int, limit: int | None) -> None:
     """
 
     async def work(client: AsyncClient) -> None:
-        scale = Scale.of(await client.get_instrument(symbol))
+        scale = InstrumentScale.of(await client.get_instrument(symbol))
         count = 0
         async for book in client.watch_book(symbol):
             count += 1
@@ -47,7 +47,7 @@ def watch_book(app: App, symbol: str, depth: int, limit: int | None) -> None:
     app.run(work)
 
 
-def _show_book(app: App, book: LocalBook, depth: int, scale: Scale) -> None:
+def _show_book(app: App, book: LocalBook, depth: int, scale: InstrumentScale) -> None:
     bids, asks = book.bids(depth), book.asks(depth)
     phase = book.phase.name.lower() if book.phase else ""
     if app.output.is_table and is_fancy():
@@ -71,7 +71,7 @@ def _level(level: Level) -> dict[str, object]:
     return {"price": str(level.price), "qty": str(level.qty), "order_count": level.order_count}
 
 
-def _best(level: Level | None, scale: Scale) -> str:
+def _best(level: Level | None, scale: InstrumentScale) -> str:
 
     if level is None:
         return "-"
@@ -93,7 +93,7 @@ def watch_trades(app: App, symbol: str, from_seq: int, limit: int | None) -> Non
     """
 
     async def work(client: AsyncClient) -> None:
-        scale = Scale.of(await client.get_instrument(symbol))
+        scale = InstrumentScale.of(await client.get_instrument(symbol))
         count = 0
         async with client.trades(symbol, from_seq, follow_moves=True) as stream:
             async for row in stream:

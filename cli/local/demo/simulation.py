@@ -8,11 +8,11 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-from cli.local.demo_derivatives import quote_derivatives
-from cli.local.demo_market import run_market
-from cli.local.demo_perpetual import trade_perpetual
-from cli.local.demo_scenes import stage_scenes
-from cli.local.demo_venue import furnish
+from cli.local.demo.console_scenes import stage_scenes
+from cli.local.demo.derivatives import quote_derivatives
+from cli.local.demo.listings_and_funds import furnish
+from cli.local.demo.perpetual import trade_perpetual
+from cli.local.demo.traders import run_market
 from cli.local.own_clients import own_client
 from exchange.cancellation import TaskGroup, cancel_until_done
 

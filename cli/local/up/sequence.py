@@ -14,14 +14,14 @@ from pathlib import Path
 import click
 
 from cli.framework.logs import start_logging
-from cli.local.demo_settings import RETAIL
-from cli.local.detached import environment
+from cli.local.demo.service_settings import RETAIL
 from cli.local.local_auth import has_auth, invite_first_admin, local_token, token_path
 from cli.local.local_edition import edition_of_demo, not_settled, settle_edition
 from cli.local.local_exchange import DEFAULT_DATA, read_endpoint, write_endpoint
 from cli.local.own_clients import own_client
 from cli.local.paper_venue import PaperVenue
-from cli.local.service_process import ServiceProcess, services_notice
+from cli.local.up.detached import environment
+from cli.local.up.service_process import ServiceProcess, services_notice
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -189,9 +189,9 @@ async def give_demo(
 
     With `full`, also add the instruments, funds and past trading days of `--demo`.
     """
-    from cli.local.demo_history import end_backdating, trade_the_past
-    from cli.local.demo_setup import set_up
-    from cli.local.demo_venue import furnish
+    from cli.local.demo.listings_and_funds import furnish
+    from cli.local.demo.past_days import end_backdating, trade_the_past
+    from cli.local.demo.starter_market import set_up
     from exchange.rpc.catalogue import request_for
 
     if bare:
@@ -255,7 +255,7 @@ def _exctl_program() -> str:
     return os.path.relpath(sibling)
 
 
-def tell_failure(task: asyncio.Task[None]) -> None:
+def log_failure(task: asyncio.Task[None]) -> None:
     """Log the error of a finished start-up or trading task, if it failed."""
     from exchange.client import AuthenticationError
 

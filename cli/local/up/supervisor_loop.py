@@ -14,11 +14,11 @@ import click
 
 from cli.framework import exit_codes
 from cli.local.cluster_files import Misplaced, PortTaken
-from cli.local.detached import move_in
 from cli.local.local_exchange import forget_endpoint
-from cli.local.service_process import ServiceProcess
-from cli.local.supervisor import Supervisor
-from cli.local.up.sequence import tell_failure
+from cli.local.up.detached import move_log_in
+from cli.local.up.sequence import log_failure
+from cli.local.up.service_process import ServiceProcess
+from cli.local.up.supervisor import Supervisor
 from exchange.cancellation import cancel_until_done, leaving_no_tasks
 from exchange.errors import OperatorFault
 from storage.errors import StorageError
@@ -41,7 +41,7 @@ def run_locked(
     data: Path, lock: DirectoryLock, log: Path | None, main: Callable[[], Awaitable[int]]
 ) -> int:
     """Run `main` on a prepared data directory, then remove the endpoint file and release `lock`."""
-    move_in(log, data)
+    move_log_in(log, data)
     try:
         return asyncio.run(leaving_no_tasks(main()))
     finally:
@@ -85,7 +85,7 @@ async def supervise(
     finally:
         cancel_until_done(start_up_task)
         await asyncio.wait([start_up_task])
-        tell_failure(start_up_task)
+        log_failure(start_up_task)
         await asyncio.gather(*(process.stop() for process in services))
         still_running = await asyncio.to_thread(supervisor.stop)
         for name in still_running:
@@ -95,7 +95,7 @@ async def supervise(
     return exit_codes.REFUSED
 
 
-def tell_now(line: str) -> None:
+def print_with_time(line: str) -> None:
     """Print a line about a child process, with the time."""
     # A full disk or a closed pipe is no reason to stop all nodes.
     with suppress(OSError):

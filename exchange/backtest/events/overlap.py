@@ -11,23 +11,23 @@ import numpy as np
 from exchange.backtest import messages as m
 from exchange.backtest.events import blocks as b
 from exchange.backtest.events.blocks import SOURCE, TS, Block, Column
-from exchange.backtest.events.track import Track
+from exchange.backtest.events.track import EventTrack
 
 _BOOK = (m.ADD, m.REDUCE, m.LEVEL, m.CLEAR, m.SNAPSHOT, m.SNAPSHOT_END)
 _COUNTED = (m.ADD, m.REDUCE, m.FUNDING, *m.TRADES)
 
 
-def has_book(track: Track) -> bool:
+def has_book(track: EventTrack) -> bool:
     """Whether it has orders or levels."""
     return bool(track.count(m.ADD, m.LEVEL))
 
 
-def in_replay_order(tracks: Sequence[Track]) -> list[Track]:
+def in_replay_order(tracks: Sequence[EventTrack]) -> list[EventTrack]:
     """At one time, a trade goes before the change of the book that it caused."""
     return sorted(tracks, key=lambda track: (has_book(track), track.spans[0][0]))
 
 
-def combined(tracks: Sequence[Track]) -> Iterator[Block]:
+def combined(tracks: Sequence[EventTrack]) -> Iterator[Block]:
     """All events in time order. SOURCE is the position of an event's track."""
     ranked = sorted(tracks, key=lambda track: _rank(track, tracks))
     streams, twins = [], set()
@@ -48,9 +48,9 @@ def combined(tracks: Sequence[Track]) -> Iterator[Block]:
         yield _without_copies(block, twins) if twins else block
 
 
-def rivals(tracks: Sequence[Track]) -> Iterator[tuple[Track, Track]]:
+def rivals(tracks: Sequence[EventTrack]) -> Iterator[tuple[EventTrack, EventTrack]]:
     """Each source that starts within an earlier of its layout or kinds of event, after that one."""
-    longest: dict[object, Track] = {}
+    longest: dict[object, EventTrack] = {}
     for track in sorted(tracks, key=lambda one: one.spans[0][0]):
         kinds = "bars" if track.count(m.OPEN) else tuple(track.counts > 0)
         for group in (track.layout, kinds):
@@ -60,7 +60,7 @@ def rivals(tracks: Sequence[Track]) -> Iterator[tuple[Track, Track]]:
             longest[group] = max(earlier, track, key=lambda one: one.spans[-1][1])
 
 
-def open_at(track: Track, ts_ns: int) -> int:
+def open_at(track: EventTrack, ts_ns: int) -> int:
     """The first price of the bar that starts at a time, or 0."""
     for block in track.blocks() if track.count(m.OPEN) else ():
         for price in block[b.PRICE, (block[TS] == ts_ns) & (block[b.KIND] == m.OPEN)]:
@@ -70,18 +70,18 @@ def open_at(track: Track, ts_ns: int) -> int:
     return 0
 
 
-def _rank(track: Track, tracks: Sequence[Track]) -> tuple[float, ...]:
+def _rank(track: EventTrack, tracks: Sequence[EventTrack]) -> tuple[float, ...]:
     """Orders, then the deepest book, then the most events, then the earliest of a layout."""
     counts = np.sum([one.counts for one in tracks if one.layout == track.layout], axis=0)
     depth = round(counts[m.LEVEL] / max(counts[m.SNAPSHOT], 1))
     return not counts[m.ADD], -depth, -counts.sum(), track.spans[0][0]
 
 
-def _overlap(one: Track, other: Track) -> bool:
+def _overlap(one: EventTrack, other: EventTrack) -> bool:
     return one.spans[0][0] <= other.spans[-1][1] and other.spans[0][0] <= one.spans[-1][1]
 
 
-def _has_only_bars(track: Track) -> bool:
+def _has_only_bars(track: EventTrack) -> bool:
     return track.count(*m.BARS) == int(track.counts.sum())
 
 
@@ -99,7 +99,7 @@ def _bars_outside(blocks: Iterator[Block], first_ns: int, last_ns: int) -> Itera
 
 
 def _uncovered(
-    blocks: Iterator[Block], source: int, track: Track, better: Sequence[Track]
+    blocks: Iterator[Block], source: int, track: EventTrack, better: Sequence[EventTrack]
 ) -> Iterator[Block]:
     for block in blocks:
         block[SOURCE] = source
@@ -109,7 +109,7 @@ def _uncovered(
         yield b.where(block, ~covered)
 
 
-def _covered(block: Block, track: Track, other: Track) -> Column:
+def _covered(block: Block, track: EventTrack, other: EventTrack) -> Column:
     """The events for which a better source stands."""
     by_arrival = track.has_arrivals and other.has_arrivals
     times = b.seen_at(block) if by_arrival else block[TS]

@@ -28,7 +28,7 @@ PLAIN_BYTES = 1 << 28
 Place = tuple[int, int, int]
 
 
-class Spool:
+class EventSpool:
     """An anonymous temporary file for blocks of events. Forked processes can all read it."""
 
     def __init__(self) -> None:
@@ -55,7 +55,7 @@ class Spool:
         return data.view(np.int64).reshape(b.WIDTH, -1)
 
 
-class Track:
+class EventTrack:
     """One instrument's market data from one source: spooled events and their statistics.
 
     Attributes:
@@ -68,7 +68,7 @@ class Track:
     """
 
     def __init__(
-        self, spool: Spool, name: str, layout: str, error: Callable[[int, object], DataError]
+        self, spool: EventSpool, name: str, layout: str, error: Callable[[int, object], DataError]
     ) -> None:
         self.name, self.layout, self._spool, self._error = name, layout, spool, error
         self.day: date | None = None
@@ -112,9 +112,9 @@ class Track:
         for at in range(0, block.shape[1], b.ROWS):
             self._places.append(self._spool.write(block[:, at : at + b.ROWS]))
 
-    def timed_by_arrival(self, end_ns: int, spool: Spool) -> Track:
+    def timed_by_arrival(self, end_ns: int, spool: EventSpool) -> EventTrack:
         """A copy in which each event happens when it arrived, up to a time."""
-        track = Track(spool, self.name, self.layout, self._error)
+        track = EventTrack(spool, self.name, self.layout, self._error)
         track.day = self.day
         track.fault = self.fault
         last_ns = 0

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from exchange.backtest import messages as m
 from exchange.backtest.instruments import plain
-from exchange.backtest.live.exchange_info import ExchangeInfo, Market, amount, checked_filters
+from exchange.backtest.live.exchange_info import ExchangeInfo, SavedSymbol, amount, checked_filters
 from exchange.client import AsyncClient
 from exchange.client.messages import FeeSchedule
 from exchange.model.market.instrument import SYMBOL_PATTERN
@@ -27,9 +27,9 @@ from exchange.services.web.binance.profile.settings import (
     RULES,
     SPOT_FILTERS,
     Filters,
-    Limit,
     MarketRules,
-    Settings,
+    ProfileSettings,
+    RateLimitRule,
     market_key,
 )
 
@@ -37,16 +37,16 @@ SPOT_PPM, FUTURES_PPM = (1000, 1000), (200, 500)
 """Maker and taker fees without a discount."""
 LIMITS = {
     False: (
-        Limit("REQUEST_WEIGHT", "MINUTE", 1, 6000),
-        Limit("ORDERS", "SECOND", 10, 50),
-        Limit("ORDERS", "DAY", 1, 160_000),
-        Limit("RAW_REQUESTS", "MINUTE", 5, 300_000),
-        Limit("CONNECTIONS", "MINUTE", 5, 300),
+        RateLimitRule("REQUEST_WEIGHT", "MINUTE", 1, 6000),
+        RateLimitRule("ORDERS", "SECOND", 10, 50),
+        RateLimitRule("ORDERS", "DAY", 1, 160_000),
+        RateLimitRule("RAW_REQUESTS", "MINUTE", 5, 300_000),
+        RateLimitRule("CONNECTIONS", "MINUTE", 5, 300),
     ),
     True: (
-        Limit("REQUEST_WEIGHT", "MINUTE", 1, 2400),
-        Limit("ORDERS", "MINUTE", 1, 1200),
-        Limit("ORDERS", "SECOND", 10, 300),
+        RateLimitRule("REQUEST_WEIGHT", "MINUTE", 1, 2400),
+        RateLimitRule("ORDERS", "MINUTE", 1, 1200),
+        RateLimitRule("ORDERS", "SECOND", 10, 300),
     ),
 }
 """By whether they are of futures."""
@@ -105,7 +105,7 @@ def _default_rules(contract: m.Contract) -> MarketRules:
     )
 
 
-class Plan:
+class ProfileBuilder:
     """Builds the Binance profile (filters and fees) of a paper or test venue at its set-up.
 
     Bad input raises ValueError.
@@ -144,7 +144,7 @@ class Plan:
         terms = dict(zip(("base_asset", "currency"), found.assets, strict=True))
         return terms | _steps(found.rules()) | {"kind": "perpetual" if is_futures else "spot"}
 
-    def _saved(self, contract: m.Contract) -> Market | None:
+    def _saved(self, contract: m.Contract) -> SavedSymbol | None:
         """None if the files have nothing of its API."""
         is_futures, markets = contract.kind == "perpetual", self._info.markets
         if not (names := [name for api, name in markets if api == is_futures]):
@@ -209,7 +209,7 @@ class Plan:
                 own = filters.setdefault(kind, dict(_NO_NOTIONAL) if kind == "NOTIONAL" else {})
                 own[targets[kind]] = int(value) if is_whole else value
 
-    def settings(self) -> Settings:
+    def settings(self) -> ProfileSettings:
         """What holds for all markets."""
         limits, rows = LIMITS | self._info.limits, self._info.account_filters
         filters = checked_filters(rows, is_futures=False)
@@ -219,7 +219,7 @@ class Plan:
             if row["filterType"] == "MAX_ASSET"
         }
         filters = {kind: own for kind, own in filters.items() if kind.startswith("EXCHANGE_")}
-        return Settings(limits[False], limits[True], filters, assets, self._without)
+        return ProfileSettings(limits[False], limits[True], filters, assets, self._without)
 
     async def store(self, operator: AsyncClient) -> None:
         """Write the records that the web service reads when it starts."""
@@ -250,16 +250,18 @@ class Plan:
 
 
 async def set_paper_profile(
-    operator: AsyncClient, plan: Plan | None, contracts: Collection[m.Contract]
+    operator: AsyncClient, plan: ProfileBuilder | None, contracts: Collection[m.Contract]
 ) -> None:
     """Store a profile, or remove it. Fees are set only if its fees differ from the last start's."""
     record = await operator.get_record(SETTINGS, KEY)
-    before = msgspec.json.decode(record.value, type=Settings) if record else None
+    before = msgspec.json.decode(record.value, type=ProfileSettings) if record else None
     after = plan.settings() if plan else None
     was, now = (one and (one.has("fees"), one.has("fee_asset")) for one in (before, after))
     if plan or before:
         own = {row.symbol for row in (await operator.risk_settings()).fee_schedules}
-        for fees in (plan or Plan(without=("fees", "fee_asset"))).fees(contracts, None, None):
+        for fees in (plan or ProfileBuilder(without=("fees", "fee_asset"))).fees(
+            contracts, None, None
+        ):
             if was != now or (fees.symbol and fees.symbol not in own):
                 await operator.set_fee_schedule(fees)
     if plan:

@@ -17,8 +17,8 @@ from exchange.services.web.binance.profile.settings import (
     INTERVALS_S,
     SPOT_FILTERS,
     Filters,
-    Limit,
     MarketRules,
+    RateLimitRule,
 )
 
 FILES_MAX, DIGITS_MAX = 20, 20
@@ -34,7 +34,7 @@ _HOW = "save the answer of GET /api/v3/exchangeInfo or /fapi/v1/exchangeInfo"
 Row = dict[str, Any]
 
 
-class Market(NamedTuple):
+class SavedSymbol(NamedTuple):
     """One symbol of a saved Binance `exchangeInfo` or ccxt markets file.
 
     It is checked only if it is used, since a file has thousands.
@@ -80,8 +80,8 @@ class ExchangeInfo:
     """
 
     def __init__(self, paths: Iterable[str | Path]) -> None:
-        self.markets: dict[tuple[bool, str], Market] = {}
-        self.limits: dict[bool, tuple[Limit, ...]] = {}
+        self.markets: dict[tuple[bool, str], SavedSymbol] = {}
+        self.limits: dict[bool, tuple[RateLimitRule, ...]] = {}
         self.account_filters: list[Row] = []
         if len(paths := list(paths)) > FILES_MAX:
             raise ValueError(f"exchange_info: {len(paths)} files are more than {FILES_MAX}")
@@ -95,7 +95,7 @@ class ExchangeInfo:
 
     def _add(self, path: str, document: Any) -> None:
         top = document if isinstance(document, dict) else {}
-        markets = [Market(path, row) for row in _symbol_rows(document)]
+        markets = [SavedSymbol(path, row) for row in _symbol_rows(document)]
         if not markets and "assetFilters" not in top:
             said = f", only the error {top['msg']!r:.200}" if "msg" in top else ""
             raise ValueError(f"has no symbols{said}; {_HOW}")
@@ -186,7 +186,7 @@ def _filter_fields(kind: str, row: Row, needed: list[str]) -> Row:
     return fields
 
 
-def _limit(row: Any) -> Limit:
+def _limit(row: Any) -> RateLimitRule:
     row = row if isinstance(row, dict) else {}
     for name, known in (("rateLimitType", LIMIT_TYPES), ("interval", tuple(INTERVALS_S))):
         if row.get(name) not in known:
@@ -198,4 +198,4 @@ def _limit(row: Any) -> Limit:
     )
     if not 0 < count <= INTERVALS_S["DAY"] or most >> 63:
         raise ValueError(f"rateLimits: {most} in {count} {row['interval']} is out of range")
-    return Limit(row["rateLimitType"], row["interval"], count, most)
+    return RateLimitRule(row["rateLimitType"], row["interval"], count, most)

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any
 
 from exchange.api.v1.common_pb2 import Instrument
 from exchange.backtest import messages as m
-from exchange.backtest.live.quotes import Guest, Quotes, guests_of
+from exchange.backtest.live.quotes import SyntheticQuoter, UserOrder, guests_of
 from exchange.backtest.messages import Levels, level_changes, merged
-from exchange.backtest.mirror import MAKER, ORDERS_PER_ACCOUNT, TAKER, UNLIMITED, Mirror
+from exchange.backtest.mirror import MAKER, ORDERS_PER_ACCOUNT, TAKER, UNLIMITED, BookMirror
 from exchange.client import (
     AsyncClient,
     ClientError,
@@ -222,9 +222,9 @@ class PaperMarket:
     def __init__(self, operator: AsyncClient, member: AsyncClient) -> None:
         self._operator, self._member = operator, member
         self._queue: list[Any] = []
-        self._mirrors: dict[str, Mirror] = {}
+        self._mirrors: dict[str, BookMirror] = {}
         self._venues: dict[str, QueuedOrders] = {}
-        self._quotes: dict[str, Quotes] = {}
+        self._quotes: dict[str, SyntheticQuoter] = {}
         self._contracts: dict[str, m.Contract] = {}
         self._warned: set[str] = set()
         self._indexed: dict[str, tuple[float, int]] = {}  # time and price, by perpetual
@@ -247,7 +247,7 @@ class PaperMarket:
             contract = next((x for x in recorded if x.symbol == symbol), m.Contract.of(listed))
             new_account = partial(self._new_account, symbol) if symbol in perpetuals else None
             orders = QueuedOrders(listed, self._queue, contract.unit, new_account)
-            self._contracts[symbol], self._mirrors[symbol] = contract, Mirror(orders, contract)
+            self._contracts[symbol], self._mirrors[symbol] = contract, BookMirror(orders, contract)
             self._venues[symbol] = orders
             if new_account:
                 self._indexed[symbol] = -INDEX_EVERY_S, 0
@@ -256,12 +256,14 @@ class PaperMarket:
             await self._set_open(symbol, is_open=True)
 
     async def quote(self, symbols: Sequence[str], *, prints_volume: bool = True) -> None:
-        """Give opened instruments whose data has no book a bid and an ask; see `Quotes`."""
+        """Give opened instruments whose data has no book a bid and an ask; see `SyntheticQuoter`."""
         for symbol in symbols:
             listed, contract = await self._operator.get_instrument(symbol), self._contracts[symbol]
             read = partial(self._guests, listed, contract)
             venue = self._venues[symbol]
-            self._quotes[symbol] = Quotes(venue, contract, read, prints_volume=prints_volume)
+            self._quotes[symbol] = SyntheticQuoter(
+                venue, contract, read, prints_volume=prints_volume
+            )
 
     async def offer_to(self, symbol: str, side: int | None) -> None:
         async with self._member.order_session() as session:
@@ -269,7 +271,7 @@ class PaperMarket:
             await self._quotes[symbol].offer_to(side)
             await self._flush(session.send)
 
-    async def _guests(self, listed: Instrument, contract: m.Contract) -> list[Guest]:
+    async def _guests(self, listed: Instrument, contract: m.Contract) -> list[UserOrder]:
         if self._queue:
             await self._flush(self._send, 0)
         orders = await self._operator.list_orders(symbol=listed.symbol, live_only=True)

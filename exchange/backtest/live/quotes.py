@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from exchange.backtest import messages as m
 from exchange.backtest.messages import ASK, BID
-from exchange.backtest.mirror import Venue
+from exchange.backtest.mirror import MirrorTarget
 from exchange.client.messages import Order
 from exchange.model.enums import OrdStatus, OrdType, Side
 from exchange.model.notation.price_scale import PriceScale
@@ -22,7 +22,7 @@ QUOTE_VALUE, QUOTE_LOTS_MAX = 10**9, 10**14
 _IF_TOUCHED = {OrdType.MARKET_IF_TOUCHED, OrdType.LIMIT_IF_TOUCHED}
 
 
-class Guest(NamedTuple):
+class UserOrder(NamedTuple):
     """A user's open order on a paper venue, with price and quantity in the recording's units.
 
     Attributes:
@@ -42,7 +42,7 @@ class Guest(NamedTuple):
         return distance >= 0 if self.is_stop else distance > 0
 
 
-def guests_of(orders: Sequence[Order], scale: PriceScale, qty_unit: Decimal) -> list[Guest]:
+def guests_of(orders: Sequence[Order], scale: PriceScale, qty_unit: Decimal) -> list[UserOrder]:
     """The orders that a price can reach. `qty_unit` is the engine's smallest quantity."""
     guests = []
     for order in orders:
@@ -57,11 +57,13 @@ def guests_of(orders: Sequence[Order], scale: PriceScale, qty_unit: Decimal) -> 
             )
         if price and int(order.ord_status) != OrdStatus.SUSPENDED:
             amounts = int(scale.decimal(price) * m.ONE), int(order.leaves_qty * qty_unit)
-            guests.append(Guest(BID if is_buy else ASK, *amounts, order.is_waiting, awaits_fall))
+            guests.append(
+                UserOrder(BID if is_buy else ASK, *amounts, order.is_waiting, awaits_fall)
+            )
     return guests
 
 
-class Quotes:
+class SyntheticQuoter:
     """Quotes one instrument of a paper venue around the prices of bars or trades.
 
     Orders are queued at `venue`, and the caller sends the rest after `finish`.
@@ -75,16 +77,16 @@ class Quotes:
 
     def __init__(
         self,
-        venue: Venue,
+        venue: MirrorTarget,
         contract: m.Contract,
-        read: Callable[[], Awaitable[list[Guest]]],
+        read: Callable[[], Awaitable[list[UserOrder]]],
         *,
         prints_volume: bool,
     ) -> None:
         self._venue, self._read, self._prints_volume = venue, read, prints_volume
         self._contract = contract
         self._tick, self._lot = int(contract.tick * m.ONE), int(contract.lot * m.ONE)
-        self._guests: list[Guest] | None = None
+        self._guests: list[UserOrder] | None = None
         self._standing: dict[tuple[int, int], object] = {}  # handles by side and price
         self._offer: object = None
         self.price = 0
@@ -130,7 +132,7 @@ class Quotes:
         self._stand_at(set())
         self.is_withdrawn = True
 
-    async def _known(self) -> list[Guest]:
+    async def _known(self) -> list[UserOrder]:
         if self._guests is None:
             self._guests = await self._read()
         return self._guests
@@ -181,7 +183,7 @@ class Quotes:
             self._venue.take(side, price, qty)
             self._venue.cancel(handle)
 
-    def _make_offer(self, side: int, guests: list[Guest]) -> None:
+    def _make_offer(self, side: int, guests: list[UserOrder]) -> None:
         rivals = (one for one in guests if one.side != side and not one.is_stop)
         if not any(_is_better(one.side, one.price, self.price) for one in rivals):
             self._offer = self._venue.place(side, self.price, self._size(self.price), "hidden")

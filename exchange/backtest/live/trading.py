@@ -26,7 +26,7 @@ from exchange.client.orders.session import OrderSession
 from exchange.errors import OperatorFault
 from exchange.model.enums import ExecType, OrdStatus, Phase, Side, TrailUnit
 from exchange.model.notation.price_scale import PriceScale
-from exchange.model.orders.term_table import NAMED_TERMS, Unit
+from exchange.model.orders.term_table import NAMED_TERMS, TermUnit
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.units import NS_PER_S
 from exchange.sim import Book, Level, commands
@@ -276,9 +276,9 @@ def _terms(given: dict[str, Any]) -> Terms:
     found: dict[str, Any] = {"trail": f"{given['trail_bp']}bp"} if "trail_bp" in given else {}
     for term in (one for one in NAMED_TERMS if one.sim in given):
         value = given[term.sim]
-        if term.unit not in {Unit.CHOICE, Unit.ID}:
+        if term.unit not in {TermUnit.CHOICE, TermUnit.ID}:
             value = a.number(term.sim, value)
-        found[term.option] = int(value) if term.unit is Unit.COUNT else value
+        found[term.option] = int(value) if term.unit is TermUnit.COUNT else value
     return Terms(**found)
 
 

@@ -23,7 +23,7 @@ _UNITS = {10**9: "seconds", 10**6: "milliseconds", 10**3: "microseconds", 1: "na
 _DATE = "a time such as 2024-03-05T14:30:00Z"
 
 
-class Cells:
+class TableChunk:
     """A chunk of a market data table, read as typed columns under our column names.
 
     A bad cell raises DataError with its line.
@@ -37,17 +37,17 @@ class Cells:
     ) -> None:
         self.columns, self.lines, self._error = dict(columns), lines, error
 
-    def where(self, mask: Column) -> Cells:
+    def where(self, mask: Column) -> TableChunk:
         """The rows of a mask."""
         if mask.all():
             return self
         kept = {name: column.filter(mask) for name, column in self.columns.items()}
-        return Cells(kept, self.lines[mask], self._error)
+        return TableChunk(kept, self.lines[mask], self._error)
 
-    def take(self, rows: Column) -> Cells:
+    def take(self, rows: Column) -> TableChunk:
         """The rows at some positions."""
         kept = {name: column.take(rows) for name, column in self.columns.items()}
-        return Cells(kept, self.lines[rows], self._error)
+        return TableChunk(kept, self.lines[rows], self._error)
 
     def refuse(self, wrong: Column, name: str, cause: str) -> None:
         """Raise for the first row of a mask, if it has one."""

@@ -23,7 +23,7 @@ OF_BAR_TABLES = ("stamp", "zone", "date_order", "decimal", "bar_length", "bad_ba
 
 
 @dataclass(frozen=True)
-class Conventions:
+class BarFileOptions:
     """The user's options for reading a bar file, such as time zone and dividend handling.
 
     They are arguments of `open_recordings`. An empty one is inferred from the data.
@@ -39,12 +39,12 @@ class Conventions:
     bad_bars: str = ""
     multiplied: frozenset[str] = frozenset()
 
-    def with_multipliers(self, names: Iterable[str]) -> Conventions:
+    def with_multipliers(self, names: Iterable[str]) -> BarFileOptions:
         """Name the contracts whose turnover is a multiple of price times volume; "" is all."""
         return replace(self, multiplied=frozenset(names))
 
 
-def checked_conventions(**given: Any) -> Conventions:
+def checked_conventions(**given: Any) -> BarFileOptions:
     """From a user's values, of which None is not stated. Raises ValueError."""
     found: dict[str, Any] = {}
     for name, value in given.items():
@@ -62,7 +62,7 @@ def checked_conventions(**given: Any) -> Conventions:
                 found[name] = choose(str(word), CHOICES[name])
         except ValueError as error:
             raise ValueError(f"{name}: {error}") from None
-    return Conventions(**found)
+    return BarFileOptions(**found)
 
 
 def option(name: str, *values: str) -> str:
@@ -75,7 +75,7 @@ def counted(count: int, noun: str) -> str:
     return f"{count:,} {noun}{'s' * (count != 1)}"
 
 
-class Action(NamedTuple):
+class ListedAction(NamedTuple):
     """A corporate action in a market data source: a split or a dividend.
 
     Attributes:
@@ -89,7 +89,7 @@ class Action(NamedTuple):
 
 
 @dataclass
-class Findings:
+class ReaderNotes:
     """A reader's notes on one instrument: its assumptions, warnings, splits and dividends.
 
     Attributes:
@@ -108,8 +108,8 @@ class Findings:
     origin: str = "bars"
     assumptions: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
-    splits: list[Action] = field(default_factory=list)
-    dividends: list[Action] = field(default_factory=list)
+    splits: list[ListedAction] = field(default_factory=list)
+    dividends: list[ListedAction] = field(default_factory=list)
     is_shared: bool = False
     is_yahoo: bool = False
     has_adjusted_prices: bool = False

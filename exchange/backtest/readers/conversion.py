@@ -10,10 +10,10 @@ from itertools import pairwise
 
 from exchange.backtest import messages as m
 from exchange.backtest.events import blocks as b
-from exchange.backtest.events.track import Spool, Track
-from exchange.backtest.instruments import Key, Terms, plain
+from exchange.backtest.events.track import EventSpool, EventTrack
+from exchange.backtest.instruments import InstrumentKey, Terms, plain
 from exchange.backtest.messages import DataError
-from exchange.backtest.readers.conventions import Findings
+from exchange.backtest.readers.conventions import ReaderNotes
 from exchange.backtest.readers.source import Reader
 from exchange.model.notation.spelling import suggestion
 from exchange.model.units import TIMESTAMP_MAX_NS
@@ -25,22 +25,22 @@ _NO_SYMBOL = re.compile(r"DATA|(STOCK|CORPORATE)?(DIV(IDEND)?|SPLIT|ACTION|EVENT
 
 
 @dataclass
-class Found:
+class InstrumentSources:
     """All data and terms that the sources have of one instrument, before they are merged.
 
     `since_ns` is set where its symbol rolls.
     """
 
-    key: Key
+    key: InstrumentKey
     reader: Reader
-    tracks: list[Track] = field(default_factory=list)
+    tracks: list[EventTrack] = field(default_factory=list)
     stated: Terms = field(default_factory=dict)
     guessed: Terms = field(default_factory=dict)
     since_ns: int = 0
-    findings: list[Findings] = field(default_factory=list)
+    findings: list[ReaderNotes] = field(default_factory=list)
 
 
-class Conversion:
+class SourceConverter:
     """Reads market data sources and converts them to event tracks by instrument.
 
     It takes the chosen symbols, or all, up to a time.
@@ -48,8 +48,8 @@ class Conversion:
 
     def __init__(self, symbols: Iterable[str], end_ns: int) -> None:
         self._wanted, self._end_ns = {plain(symbol): symbol for symbol in symbols}, end_ns
-        self._spool, self._seen = Spool(), dict[Key, bool]()
-        self._found: dict[Key, Found] = {}
+        self._spool, self._seen = EventSpool(), dict[InstrumentKey, bool]()
+        self._found: dict[InstrumentKey, InstrumentSources] = {}
         self._stated: dict[tuple[str, str], Terms] = {}
         self._guessed: dict[tuple[str, str], Terms] = {}
         self._unused: list[Reader] = []
@@ -57,10 +57,10 @@ class Conversion:
 
     def read(self, reader: Reader) -> None:
         """Convert a source. Raises DataError."""
-        tracks: dict[tuple[Key, str], Track] = {}
+        tracks: dict[tuple[InstrumentKey, str], EventTrack] = {}
         symbols: dict[str, None] = {}
 
-        def wanted(key: Key) -> bool:
+        def wanted(key: InstrumentKey) -> bool:
             symbols[key.symbol] = None
             if key not in self._seen:
                 self._seen[key] = not self._wanted or bool(self._wanted.keys() & key.names())
@@ -77,7 +77,7 @@ class Conversion:
                 check_choice()
                 kept = b.where(block, block[b.TS] <= self._end_ns)
                 if kept.size:
-                    new = Track(self._spool, reader.file.path.name, layout, reader.error)
+                    new = EventTrack(self._spool, reader.file.path.name, layout, reader.error)
                     tracks.setdefault((key, layout), new).append(kept)
                 elif block.size and reader.needs_choice:  # such a source is in time order
                     ended.add((key, layout))
@@ -96,14 +96,16 @@ class Conversion:
         if not (symbols or reader.stated):
             raise DataError(f"{reader.file.path} has no rows of any instrument")
 
-    def _keep(self, reader: Reader, tracks: dict[tuple[Key, str], Track]) -> None:
+    def _keep(self, reader: Reader, tracks: dict[tuple[InstrumentKey, str], EventTrack]) -> None:
         for key, terms in reader.stated.items():
             name = key.venue, key.contract or plain(key.symbol)
             self._stated.setdefault(name, {}).update(terms)
             self._guessed.setdefault(name, {}).update(reader.guessed.get(key, {}))
         for (key, _), track in tracks.items():
             track.day = reader.fresh_day
-            one = self._found.setdefault(key._replace(symbol=plain(key.symbol)), Found(key, reader))
+            one = self._found.setdefault(
+                key._replace(symbol=plain(key.symbol)), InstrumentSources(key, reader)
+            )
             one.tracks.append(track)
             one.guessed = reader.guessed.get(key, {}) | one.guessed
         for key, findings in reader.findings.items():
@@ -114,7 +116,7 @@ class Conversion:
         if not tracks:
             self._unused.append(reader)
 
-    def instruments(self) -> list[Found]:
+    def instruments(self) -> list[InstrumentSources]:
         """All that were read. Rows without a venue join their symbol's only venue."""
         known = {name for key in self._seen for name in key.names()}
         seen = list(dict.fromkeys(key.symbol for key in self._seen))
@@ -129,7 +131,7 @@ class Conversion:
                     " before the end" if self._end_ns < TIMESTAMP_MAX_NS else ": no row has prices"
                 )
             raise DataError(f"{self._unused[0].file.path} has no orders or trades to replay{hint}")
-        families: dict[tuple[str, str], list[Found]] = defaultdict(list)
+        families: dict[tuple[str, str], list[InstrumentSources]] = defaultdict(list)
         for key, one in list(self._found.items()):
             defined = key.venue, key.contract or key.symbol
             one.stated = self._stated.get(defined, {})
@@ -173,7 +175,7 @@ class Conversion:
                 "give it a symbol column"
             )
 
-    def _roll(self, family: Sequence[Found]) -> None:
+    def _roll(self, family: Sequence[InstrumentSources]) -> None:
         """Halt each contract of a continuous symbol while the data follows another."""
         starts = sorted(
             (span[0], at)
@@ -182,7 +184,7 @@ class Conversion:
             for span in (track.spans[:1] if track.count(m.HALT) else track.spans)
             if track.first_price
         )
-        halts = [Track(self._spool, "", "roll", one.reader.error) for one in family]
+        halts = [EventTrack(self._spool, "", "roll", one.reader.error) for one in family]
         for (_, old), (ts_ns, new) in pairwise(starts):
             if old != new:
                 halts[old].append(b.marker(ts_ns, m.HALT))

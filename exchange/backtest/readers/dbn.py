@@ -12,9 +12,9 @@ import numpy as np
 
 from exchange.backtest import messages as m
 from exchange.backtest.events.blocks import INT_MAX, Column
-from exchange.backtest.instruments import Key, Terms, checked_terms
+from exchange.backtest.instruments import InstrumentKey, Terms, checked_terms
 from exchange.backtest.readers.dbn_records import FIELDS, DbnRecords, index_times
-from exchange.backtest.readers.source import CHUNK_BYTES, ColumnReader, Part, Wanted
+from exchange.backtest.readers.source import CHUNK_BYTES, ColumnReader, InstrumentBlock, Wanted
 from exchange.model.units import DAY_NS
 
 Records = Iterator[tuple[int, Column, Column]]
@@ -36,9 +36,9 @@ class Dbn(ColumnReader):
 
     unit = "record"
 
-    def parts(self, wanted: Wanted) -> Iterator[Part]:
+    def parts(self, wanted: Wanted) -> Iterator[InstrumentBlock]:
         """Each record type is a source of its own."""
-        found: dict[tuple[Key, int], DbnRecords] = {}
+        found: dict[tuple[InstrumentKey, int], DbnRecords] = {}
         with self.file.open() as stream:
             self._read_metadata(stream)
             for rtype, records, numbers in self._records(stream):
@@ -46,9 +46,9 @@ class Dbn(ColumnReader):
                     if mask.any() and wanted(key):
                         one = found.setdefault((key, rtype), DbnRecords(rtype, self.error))
                         block = one.convert(records.compress(mask), numbers[mask])
-                        yield Part(key, f"dbn {self._schema} {rtype}", block)
+                        yield InstrumentBlock(key, f"dbn {self._schema} {rtype}", block)
         for (key, rtype), one in found.items():
-            yield Part(key, f"dbn {self._schema} {rtype}", one.rest())
+            yield InstrumentBlock(key, f"dbn {self._schema} {rtype}", one.rest())
 
     def _read_metadata(self, stream: IO[bytes]) -> None:
         head = stream.read(8)
@@ -65,7 +65,7 @@ class Dbn(ColumnReader):
             cause = f"the schema {self._schema} has no book, trades, bars or terms; leave it out"
             raise m.DataError(f"{self.file.path}: {cause}")
         self._suffix = [("ts_out", "V8")] * metadata.ts_out
-        self._spans: dict[int, list[tuple[int, int, Key]]] = defaultdict(list)
+        self._spans: dict[int, list[tuple[int, int, InstrumentKey]]] = defaultdict(list)
         rolls = metadata.stype_in == dbn.SType.CONTINUOUS
         for symbol, spans in metadata.mappings.items():
             for span in spans:
@@ -76,14 +76,16 @@ class Dbn(ColumnReader):
                     name += f".{number}" * name.endswith((".FUT", ".OPT"))  # a whole family
                     times = _midnight(span["start_date"]), _midnight(span["end_date"])
                     self._spans[int(number)].append(
-                        (*times, Key(self._venue, name, number * rolls))
+                        (*times, InstrumentKey(self._venue, name, number * rolls))
                     )
 
-    def _instruments(self, records: Column) -> Iterator[tuple[Key, Column]]:
-        times, masks = index_times(records), dict[Key, Column]()
+    def _instruments(self, records: Column) -> Iterator[tuple[InstrumentKey, Column]]:
+        times, masks = index_times(records), dict[InstrumentKey, Column]()
         first, last = times.min(), times.max()
         for number in np.unique(records["id"]).tolist():
-            unmapped = [] if self._spans else [(0, INT_MAX, Key(self._venue, str(number)))]
+            unmapped = (
+                [] if self._spans else [(0, INT_MAX, InstrumentKey(self._venue, str(number)))]
+            )
             for start, end, key in self._spans.get(number, unmapped):
                 if start <= last and first < end:
                     mask = (records["id"] == number) & (times >= start) & (times < end)
@@ -143,12 +145,17 @@ class Dbn(ColumnReader):
             record: Any = self._decoder.decode()[0]
             key = record.instrument_id
             if data[1] == _MAPPING:
-                self._spans[key] = [(0, INT_MAX, Key(self._venue, record.stype_out_symbol))]
+                self._spans[key] = [
+                    (0, INT_MAX, InstrumentKey(self._venue, record.stype_out_symbol))
+                ]
                 return
             terms = _terms(record)
             size = record.unit_of_measure_qty
             guessed = {} if size in _UNDEFINED else checked_terms({"multiplier": m.displayed(size)})
-            for name in (Key(self._venue, record.raw_symbol), Key(self._venue, str(key))):
+            for name in (
+                InstrumentKey(self._venue, record.raw_symbol),
+                InstrumentKey(self._venue, str(key)),
+            ):
                 self.stated[name], self.guessed[name] = terms, guessed
         except (dbn.DBNError, ValueError) as error:
             raise self.error(number, f"it is damaged: {error}") from None

@@ -47,7 +47,7 @@ class DbnRecords:
     """
 
     def __init__(self, rtype: int, error: Callable[[int, object], m.DataError]) -> None:
-        self._rtype, self._error, self._snapshots = rtype, error, shapes.Snapshots()
+        self._rtype, self._error, self._snapshots = rtype, error, shapes.SnapshotDelimiter()
         self._ts_ns = self._arrived_ns = 0
         self._last: Column | None = None
         self._filled: dict[int, int] = {}

@@ -10,7 +10,7 @@ from msgspec.structs import asdict
 from exchange.backtest import messages as m
 from exchange.backtest.readers.source import Reader
 from exchange.errors import OperatorFault
-from exchange.feeds.market.order_queues import NEEDS_NATIVE, Action, unpack_changes
+from exchange.feeds.market.order_queues import NEEDS_NATIVE, BookAction, unpack_changes
 from exchange.feeds.market.public_market import PublicMarket
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import Phase
@@ -19,17 +19,17 @@ from exchange.model.notation.decimals import parse_units
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.schedule.moments import show_moment
-from exchange.services.runtime.history.archive import Archive
+from exchange.services.runtime.history.archive import HistoryArchive
 from exchange.services.runtime.history.files import open_store, time_of
 
 _SPLITS = kinds_of(InstrumentSplit)
 _KINDS: dict[int, int] = {
-    Action.ADD: m.ADD,
-    Action.EXECUTE: m.EXECUTE,
-    Action.CANCEL: m.REDUCE,
-    Action.CROSS_EXECUTE: m.REDUCE,
-    Action.PRINT: m.HIDDEN,
-    Action.CROSS: m.HIDDEN,
+    BookAction.ADD: m.ADD,
+    BookAction.EXECUTE: m.EXECUTE,
+    BookAction.CANCEL: m.REDUCE,
+    BookAction.CROSS_EXECUTE: m.REDUCE,
+    BookAction.PRINT: m.HIDDEN,
+    BookAction.CROSS: m.HIDDEN,
 }
 
 
@@ -53,8 +53,8 @@ class History(Reader):
         except OperatorFault as error:
             raise m.DataError(f"{self.file.path}: {error}") from error
 
-    def _archive(self) -> Archive:
-        return Archive(open_store(str(self.file.path)))
+    def _archive(self) -> HistoryArchive:
+        return HistoryArchive(open_store(str(self.file.path)))
 
     def _instrument_ids(self) -> dict[str, int]:
         terms = self._archive().terms(TIMESTAMP_MAX_NS, TIMESTAMP_MAX_NS)

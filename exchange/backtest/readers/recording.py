@@ -18,10 +18,10 @@ from msgspec.structs import replace
 from exchange.backtest import messages as m
 from exchange.backtest.events import blocks as b
 from exchange.backtest.events import overlap
-from exchange.backtest.events.track import Spool, Track
+from exchange.backtest.events.track import EventSpool, EventTrack
 from exchange.backtest.instruments import (
-    Description,
-    Key,
+    InstrumentKey,
+    InstrumentMetadata,
     Terms,
     checked_terms,
     guess_basic_terms,
@@ -33,10 +33,10 @@ from exchange.backtest.instruments import (
 from exchange.backtest.messages import Contract, DataError, Message, displayed
 from exchange.backtest.pair_names import COINS
 from exchange.backtest.readers import lobster
-from exchange.backtest.readers.actions.adjustment import Adjustment
+from exchange.backtest.readers.actions.adjustment import ActionAdjuster
 from exchange.backtest.readers.bundles import unbundled
 from exchange.backtest.readers.conventions import OF_BAR_TABLES, by_source, checked_conventions
-from exchange.backtest.readers.conversion import Conversion, Found
+from exchange.backtest.readers.conversion import InstrumentSources, SourceConverter
 from exchange.backtest.readers.formats import reader_of
 from exchange.backtest.readers.source import Reader, Selection
 from exchange.model.notation.decimals import decimal_places
@@ -73,11 +73,16 @@ class Recording:
         progress: how much has been replayed, from 0 to 1.
     """
 
-    def __init__(self, readers: Sequence[Reader] | Found, terms: Terms, end_ns: int) -> None:
+    def __init__(
+        self, readers: Sequence[Reader] | InstrumentSources, terms: Terms, end_ns: int
+    ) -> None:
         """`readers` have one symbol selected, unless they are converted already."""
-        found, given = readers if isinstance(readers, Found) else _converted(readers, end_ns), terms
+        found, given = (
+            readers if isinstance(readers, InstrumentSources) else _converted(readers, end_ns),
+            terms,
+        )
         self._end_ns = end_ns
-        self._arrival_tracks: list[Track] = []
+        self._arrival_tracks: list[EventTrack] = []
         self._use_tracks(found.tracks, f"{found.reader.file.path}", found.key.symbol)
         tracks = self._tracks
         self.has_book = any(map(overlap.has_book, tracks))
@@ -95,7 +100,7 @@ class Recording:
         self.contract = Contract(**terms)
         self.guessed = [name for name in _SHOWN_TERMS if name not in stated]
         layout = " + ".join(sorted({track.layout for track in tracks}))
-        self.description = Description(found.key, stated, guessed, tracks[-1].day, layout)
+        self.description = InstrumentMetadata(found.key, stated, guessed, tracks[-1].day, layout)
         self._check_steps()
         rivals = [] if found.key.venue else list(overlap.rivals(tracks))
         self.overlapping = list(dict.fromkeys(one.name for pair in rivals for one in pair))
@@ -103,7 +108,7 @@ class Recording:
             self._check_same_bars(*pair)
         conventions = found.reader.selection.conventions
         self._findings, self._stated_dividends = found.findings, conventions.dividends
-        self._adjustment = Adjustment(self.contract.symbol, found.findings)
+        self._adjustment = ActionAdjuster(self.contract.symbol, found.findings)
         if self.has_bars and not (self.has_book or self.has_trades):
             self._adjustment.judge_bars(
                 overlap.combined(tracks), conventions.adjusted, self.contract
@@ -160,7 +165,7 @@ class Recording:
         blocks, decimals = overlap.combined(self._tracks), decimal_places(self.contract.lot)
         return self._adjustment.apply(blocks, self.dividends, decimals)
 
-    def _use_tracks(self, unordered: Sequence[Track], path: str, symbol: str) -> None:
+    def _use_tracks(self, unordered: Sequence[EventTrack], path: str, symbol: str) -> None:
         tracks = self._tracks = overlap.in_replay_order(unordered)
         priced = sorted((x.spans[0][0], x.first_price) for x in tracks if x.first_price)
         if not priced:
@@ -200,7 +205,9 @@ class Recording:
         """A share may have a coin's symbol, but has no bars on Saturdays."""
         terms: Terms = {}
         if self._better_symbol:
-            terms = {"symbol": self._better_symbol} | guess_terms(Key("", self._better_symbol))
+            terms = {"symbol": self._better_symbol} | guess_terms(
+                InstrumentKey("", self._better_symbol)
+            )
         coin = terms.get("base_asset") or self.contract.base_asset
         if not coin and any(one.has_weekends for one in self._findings):
             coin = terms.get("symbol", self.contract.symbol)
@@ -212,10 +219,10 @@ class Recording:
             terms["lot"] = displayed(m.ONE // 10 ** max(fitting, default=0))
         return {k: v for k, v in terms.items() if k not in self.description.stated}
 
-    def _tracks_by_arrival(self) -> list[Track]:
+    def _tracks_by_arrival(self) -> list[EventTrack]:
         """Converted on first use, and kept for further runs."""
         if not self._arrival_tracks:
-            spool = Spool()
+            spool = EventSpool()
             tracks = [
                 track.timed_by_arrival(self._end_ns, spool) if _is_dbn(track) else track
                 for track in self._tracks
@@ -223,7 +230,7 @@ class Recording:
             self._arrival_tracks = [track for track in tracks if track.spans]
         return self._arrival_tracks
 
-    def _check_same_bars(self, earlier: Track, later: Track) -> None:
+    def _check_same_bars(self, earlier: EventTrack, later: EventTrack) -> None:
         ts_ns = later.spans[0][0]
         first, second = overlap.open_at(earlier, ts_ns), overlap.open_at(later, ts_ns)
         if first and second and not isclose(first, second, rel_tol=_SAME_PRICE):
@@ -234,7 +241,7 @@ class Recording:
                 "in Python, pass {symbol: table}. If they are one instrument, remove the overlap"
             )
 
-    def _steps(self, found: Found, given: Terms) -> Terms:
+    def _steps(self, found: InstrumentSources, given: Terms) -> Terms:
         """The coarsest tick and lot that fit all events, and divide those that a file gives."""
         tracks, known = self._tracks, found.guessed | found.stated
         prices = gcd(*(x.book_step for x in tracks)) or gcd(*(x.trade_step for x in tracks))
@@ -299,12 +306,12 @@ class Recording:
         return (message for block in self.in_lots() for message in b.to_messages(block))
 
 
-def _is_dbn(track: Track) -> bool:
+def _is_dbn(track: EventTrack) -> bool:
     return track.layout.startswith("dbn ")
 
 
-def _converted(readers: Sequence[Reader], end_ns: int) -> Found:
-    conversion = Conversion([symbol := readers[0].selection.symbol], end_ns)
+def _converted(readers: Sequence[Reader], end_ns: int) -> InstrumentSources:
+    conversion = SourceConverter([symbol := readers[0].selection.symbol], end_ns)
     for reader in readers:
         conversion.read(reader)
     first, *others = conversion.instruments()
@@ -383,7 +390,7 @@ def open_recordings(
     conventions = conventions.with_multipliers(
         plain(name) for name, given in (("", terms), *stated) if given.get("multiplier", 1) != 1
     )
-    conversion = Conversion(symbols, end_ns)
+    conversion = SourceConverter(symbols, end_ns)
     for symbol, source in sources.values():
         selection = Selection(symbol or unnamed, day, start_ns, end_ns, mapped, conventions)
         conversion.read(reader_of(source, selection))
@@ -400,7 +407,9 @@ def open_recordings(
     return recordings
 
 
-def _check_names(stated: list[str], needed: Iterable[str], found: Sequence[Found]) -> None:
+def _check_names(
+    stated: list[str], needed: Iterable[str], found: Sequence[InstrumentSources]
+) -> None:
     """A definition file may have other instruments, but not only others."""
     known, symbols = {x for one in found for x in one.key.names()}, [x.key.symbol for x in found]
     for name in needed if known.intersection(map(plain, stated)) else stated:
@@ -409,7 +418,7 @@ def _check_names(stated: list[str], needed: Iterable[str], found: Sequence[Found
             raise DataError(f"there are terms for {name!r}, which is not in the data{hint}")
 
 
-def _tell_apart(recordings: Sequence[Recording], found: Sequence[Found]) -> None:
+def _tell_apart(recordings: Sequence[Recording], found: Sequence[InstrumentSources]) -> None:
     """Add the first day to the contracts of a symbol that rolls, and the venue to a shared one."""
     names = [
         one.contract.symbol + f":{show_moment(x.since_ns)[:10]}" * bool(x.since_ns)

@@ -40,7 +40,7 @@ def bars(rows: Block, ends: Column, prices: Iterable[Column], volume: Amounts) -
     )
 
 
-class Snapshots:
+class SnapshotDelimiter:
     """Marks where each book snapshot begins and ends in rows that carry a snapshot flag.
 
     Among flagged rows, a new snapshot begins where the time changes and a side comes again.

@@ -21,9 +21,9 @@ from typing import Any, NamedTuple
 import pyarrow as pa
 
 from exchange.backtest.events import blocks as b
-from exchange.backtest.instruments import Key, Terms
+from exchange.backtest.instruments import InstrumentKey, Terms
 from exchange.backtest.messages import ONE, DataError, Message
-from exchange.backtest.readers.conventions import Conventions, Findings
+from exchange.backtest.readers.conventions import BarFileOptions, ReaderNotes
 from exchange.model.units import TIMESTAMP_MAX_NS
 
 LINE_MAX = 65_536
@@ -139,18 +139,18 @@ class Selection:
     start_ns: int = 0
     end_ns: int = TIMESTAMP_MAX_NS
     columns: Mapping[str, str] = field(default_factory=dict)
-    conventions: Conventions = field(default_factory=Conventions)
+    conventions: BarFileOptions = field(default_factory=BarFileOptions)
 
 
-class Part(NamedTuple):
+class InstrumentBlock(NamedTuple):
     """One block of an instrument's events, as a reader yields it. `layout` is as in `Track`."""
 
-    key: Key
+    key: InstrumentKey
     layout: str
     block: b.Block
 
 
-Wanted = Callable[[Key], bool]
+Wanted = Callable[[InstrumentKey], bool]
 
 
 class Reader(ABC):
@@ -175,9 +175,9 @@ class Reader(ABC):
     def __init__(self, path: Path, selection: Selection) -> None:
         self.file, self.selection = DataFile(path), selection
         self.terms: dict[str, Any] = {}
-        self.stated: dict[Key, Terms] = {}
-        self.guessed: dict[Key, Terms] = {}
-        self.findings: dict[Key, Findings] = {}
+        self.stated: dict[InstrumentKey, Terms] = {}
+        self.guessed: dict[InstrumentKey, Terms] = {}
+        self.findings: dict[InstrumentKey, ReaderNotes] = {}
 
     @abstractmethod
     def symbols(self) -> list[str]:
@@ -187,9 +187,9 @@ class Reader(ABC):
     def messages(self) -> Iterator[Message]:
         """The selected instrument's messages, from the start."""
 
-    def parts(self, wanted: Wanted) -> Iterator[Part]:
+    def parts(self, wanted: Wanted) -> Iterator[InstrumentBlock]:
         """The events of the wanted instruments. Those before a fault come before its error."""
-        for key in [key for symbol in self.symbols() if wanted(key := Key("", symbol))]:
+        for key in [key for symbol in self.symbols() if wanted(key := InstrumentKey("", symbol))]:
             if self.stated:  # the terms are those of the symbol before
                 self.terms = {}
             self.selection = replace(self.selection, symbol=key.symbol)
@@ -208,10 +208,10 @@ class Reader(ABC):
                 raise
             yield self._part(key, some)
 
-    def _part(self, key: Key, some: list[Message]) -> Part:
+    def _part(self, key: InstrumentKey, some: list[Message]) -> InstrumentBlock:
         self.stated[key] = self.terms
         try:
-            return Part(key, type(self).__name__, b.from_messages(some))
+            return InstrumentBlock(key, type(self).__name__, b.from_messages(some))
         except OverflowError:
             number = max(some, key=lambda message: max(map(abs, message)))[-1]
             raise self.error(number, "a number is too large; check its scale") from None
@@ -233,7 +233,7 @@ class ColumnReader(Reader):
     """Base class of market data readers that convert all instruments in one columnar pass."""
 
     @abstractmethod
-    def parts(self, wanted: Wanted) -> Iterator[Part]:
+    def parts(self, wanted: Wanted) -> Iterator[InstrumentBlock]:
         """The events of the wanted instruments."""
 
     def symbols(self) -> list[str]:

@@ -13,8 +13,8 @@ import numpy as np
 from exchange.backtest.events import blocks as b
 from exchange.backtest.instruments import (
     METADATA_KEY,
-    Description,
-    Key,
+    InstrumentKey,
+    InstrumentMetadata,
     checked_terms,
     guess_terms,
     symbol_in_name,
@@ -24,10 +24,16 @@ from exchange.backtest.readers import headings
 from exchange.backtest.readers.actions import listed
 from exchange.backtest.readers.bars.columns import action_columns, bar_columns
 from exchange.backtest.readers.bars.numbers import matches
-from exchange.backtest.readers.bars.table import BarTable, Habits
-from exchange.backtest.readers.cells import Cells
-from exchange.backtest.readers.conventions import Action, Findings
-from exchange.backtest.readers.source import ColumnReader, Part, RowError, Selection, Wanted
+from exchange.backtest.readers.bars.table import BarTable, VendorFormat
+from exchange.backtest.readers.cells import TableChunk
+from exchange.backtest.readers.conventions import ListedAction, ReaderNotes
+from exchange.backtest.readers.source import (
+    ColumnReader,
+    InstrumentBlock,
+    RowError,
+    Selection,
+    Wanted,
+)
 from exchange.backtest.readers.table_rows import TableRows
 from exchange.backtest.readers.table_sources import ArrowSource, CsvSource
 from exchange.model.units import TIMESTAMP_MAX_NS
@@ -89,22 +95,22 @@ class Table(ColumnReader):
         self._layout, self._unnamed = ",".join(sorted(names)), self._key_of_file()
         try:
             saved = source.metadata.get(METADATA_KEY, b"{}")
-            self._saved = msgspec.json.decode(saved, type=dict[str, Description])
+            self._saved = msgspec.json.decode(saved, type=dict[str, InstrumentMetadata])
         except msgspec.DecodeError as error:
             raise DataError(f"{path}: its instruments' terms are damaged: {error}") from error
 
-    def parts(self, wanted: Wanted) -> Iterator[Part]:
+    def parts(self, wanted: Wanted) -> Iterator[InstrumentBlock]:
         """Split the rows by venue and symbol."""
         if self._bars:
             has_end = self.selection.end_ns < TIMESTAMP_MAX_NS
             return iter(self._bars_to_end(wanted)) if has_end else self._bar_parts(wanted)
         return self._action_parts() if self._actions else self._row_parts(wanted)
 
-    def _row_parts(self, wanted: Wanted) -> Iterator[Part]:
-        found: dict[Key, TableRows] = {}
+    def _row_parts(self, wanted: Wanted) -> Iterator[InstrumentBlock]:
+        found: dict[InstrumentKey, TableRows] = {}
         layouts = {one.key: one.layout for one in self._saved.values()}
         for columns, lines in self._source.pieces(self._places):
-            cells = Cells(columns, lines, self.error)
+            cells = TableChunk(columns, lines, self.error)
             if not found and self._shape == "trades" and "id" not in columns:
                 sides = {word.lower().rstrip("s") for word in cells.words("side")[1]}
                 self._shape = "levels" if sides & {"bid", "ask"} else "trades"
@@ -117,21 +123,21 @@ class Table(ColumnReader):
                     elif self._is_unnamed():
                         self.findings.setdefault(key, self._findings("rows"))
                     layouts.setdefault(key, f"{self._shape} 0 {self._layout}")
-                    yield Part(key, layouts[key], block)
+                    yield InstrumentBlock(key, layouts[key], block)
         for key, rows in found.items():
-            yield Part(key, layouts[key], rows.snapshots.rest())
+            yield InstrumentBlock(key, layouts[key], rows.snapshots.rest())
 
-    def _without_dividends(self, key: Key, block: b.Block) -> b.Block:
+    def _without_dividends(self, key: InstrumentKey, block: b.Block) -> b.Block:
         """Take the dividends out of an event block, and add them to those of other sources."""
         is_dividend = block[b.KIND] == DIVIDEND
         for ts_ns, price, line in block[:, is_dividend][[b.TS, b.PRICE, b.LINE]].T.tolist():
             if price <= 0:
                 raise self.error(line, "a dividend needs a positive price")
-            findings = self.findings.setdefault(key, Findings(self.file.path.name, "events"))
-            findings.dividends.append(Action(ts_ns, price / ONE))
+            findings = self.findings.setdefault(key, ReaderNotes(self.file.path.name, "events"))
+            findings.dividends.append(ListedAction(ts_ns, price / ONE))
         return b.where(block, ~is_dividend)
 
-    def _bars_to_end(self, wanted: Wanted) -> list[Part]:
+    def _bars_to_end(self, wanted: Wanted) -> list[InstrumentBlock]:
         """A fault does not count if the rows before it are oldest first and pass the end.
 
         With a symbol column it does, since the rows of another symbol may follow.
@@ -160,12 +166,14 @@ class Table(ColumnReader):
             return parts
         raise faults[0]
 
-    def _bar_parts(self, wanted: Wanted, before: int = b.INT_MAX) -> Iterator[Part]:
+    def _bar_parts(self, wanted: Wanted, before: int = b.INT_MAX) -> Iterator[InstrumentBlock]:
         source, given = self._source, self.selection.conventions
         places = {f"{x}\n{k}": at for x, own in self._bars.items() for k, at in own.items()}
         columns, lines = source.whole(places, before)
         for ticker, own in self._bars.items() if lines.size else ():
-            cells = Cells({name: columns[f"{ticker}\n{name}"] for name in own}, lines, self.error)
+            cells = TableChunk(
+                {name: columns[f"{ticker}\n{name}"] for name in own}, lines, self.error
+            )
             names = {name: source.names[at] for name, at in own.items()}
             shared, table = self._findings("bars", names), None
             symbol = ticker if len(self._bars) > 1 or not self.selection.symbol else ""
@@ -181,9 +189,9 @@ class Table(ColumnReader):
                 if bars.had_noise:  # orders may be as fine as the prices that the file has
                     self.guessed[key] = self.guessed[key] | {"tick": displayed(1)}
                 for block in bars.blocks:
-                    yield Part(key, f"bars {bars.length_ns} {self._layout}", block)
+                    yield InstrumentBlock(key, f"bars {bars.length_ns} {self._layout}", block)
 
-    def _action_parts(self) -> Iterator[Part]:
+    def _action_parts(self) -> Iterator[InstrumentBlock]:
         """A table of actions has findings, and no events."""
         source, places = self._source, self._actions
         columns, lines = source.whole(places)
@@ -191,7 +199,7 @@ class Table(ColumnReader):
         shared.is_shared = "symbol" in places
         self.findings[self._unnamed] = shared
         if lines.size:
-            cells, given = Cells(columns, lines, self.error), self.selection.conventions
+            cells, given = TableChunk(columns, lines, self.error), self.selection.conventions
             actions, local = listed.alone(cells, given, source.delimiter, shared)
             self.findings.clear()
             for key, rows in self._rows_by_key(cells, "", "time"):
@@ -199,7 +207,9 @@ class Table(ColumnReader):
                 actions.note_own_rows(rows, local, self.findings[key])
         return iter(())
 
-    def _rows_by_key(self, cells: Cells, ticker: str, needed: str) -> list[tuple[Key, b.Column]]:
+    def _rows_by_key(
+        self, cells: TableChunk, ticker: str, needed: str
+    ) -> list[tuple[InstrumentKey, b.Column]]:
         """A repeated heading or a note names no instrument."""
         (venue_codes, venues), (codes, symbols) = cells.words("venue"), cells.words("symbol")
         codes = venue_codes.astype(np.int64) * len(symbols) + codes
@@ -208,7 +218,7 @@ class Table(ColumnReader):
         if len(groups) > 1:
             is_filled = matches(cells.text(needed), r"\d") | matches(cells.text("time"), r"^\d")
             groups = [rows for rows in groups if is_filled[rows].any()]
-        found: dict[Key, list[b.Column]] = {}
+        found: dict[InstrumentKey, list[b.Column]] = {}
         for rows in groups:
             venue, symbol = divmod(int(codes[rows[0]]), len(symbols))
             key = self._key(venues[venue].lower(), symbols[symbol] or ticker)
@@ -221,8 +231,8 @@ class Table(ColumnReader):
         is_told = self.selection.columns or _BINANCE.match(self.file.path.name)
         return source.names is not source.first_row and not is_told
 
-    def _findings(self, origin: str, names: Mapping[str, str] | None = None) -> Findings:
-        found, source = Findings(self.file.path.name, origin), self._source
+    def _findings(self, origin: str, names: Mapping[str, str] | None = None) -> ReaderNotes:
+        found, source = ReaderNotes(self.file.path.name, origin), self._source
         own = {ours: headings.bare(theirs) for ours, theirs in (names or {}).items()}
         found.is_yahoo = own.get("split") == "stocksplits" or (
             origin == "actions" and own.get("dividend") == "dividends"
@@ -242,44 +252,48 @@ class Table(ColumnReader):
             found.assumptions.append(f"its {side[0]} prices are used")
         return found
 
-    def _habits(self, names: Mapping[str, str]) -> Habits:
+    def _habits(self, names: Mapping[str, str]) -> VendorFormat:
         source, name = self._source, self.file.path.name
         if _HISTDATA.match(name) and self._is_unnamed():
-            return Habits(names, source.delimiter, _HISTDATA_ZONE)
+            return VendorFormat(names, source.delimiter, _HISTDATA_ZONE)
         is_ninjatrader = source.delimiter == ";" and re.match(r"\d{8} \d{6}$", source.first_row[0])
         is_stooq = bool(_STOOQ.match(name)) and "openint" in map(headings.bare, source.names)
-        return Habits(names, source.delimiter, "", bool(is_ninjatrader), is_stooq)
+        return VendorFormat(names, source.delimiter, "", bool(is_ninjatrader), is_stooq)
 
-    def _instruments(self, cells: Cells) -> Iterator[tuple[Key, np.ndarray]]:
+    def _instruments(self, cells: TableChunk) -> Iterator[tuple[InstrumentKey, np.ndarray]]:
         (venue_codes, venues), (codes, symbols) = cells.words("venue"), cells.words("symbol")
         if len(venues) == len(symbols) == 1:
             return iter([(self._key(venues[0].lower(), symbols[0]), np.ones(len(codes), bool))])
         codes = venue_codes.astype(np.int64) * len(symbols) + codes
-        spellings: dict[Key, list[int]] = {}
+        spellings: dict[InstrumentKey, list[int]] = {}
         for code in np.unique(codes).tolist() if codes.any() else [0]:
             key = self._key(venues[code // len(symbols)].lower(), symbols[code % len(symbols)])
             spellings.setdefault(key, []).append(code)
         return ((key, np.isin(codes, own)) for key, own in spellings.items())
 
-    def _key(self, venue: str, symbol: str) -> Key:
+    def _key(self, venue: str, symbol: str) -> InstrumentKey:
         saved, unnamed = self._saved.get(symbol), self._unnamed
-        key = saved.key if saved else Key(venue or unnamed.venue, symbol.upper() or unnamed.symbol)
+        key = (
+            saved.key
+            if saved
+            else InstrumentKey(venue or unnamed.venue, symbol.upper() or unnamed.symbol)
+        )
         if key not in self.guessed:
             self.guessed[key] = checked_terms(saved.guessed) if saved else guess_terms(key)
             if saved:
                 self.stated[key], self.fresh_day = checked_terms(saved.stated), saved.day
         return key
 
-    def _key_of_file(self) -> Key:
+    def _key_of_file(self) -> InstrumentKey:
         name, source = self.file.path.name, self._source
         named = _FREQTRADE.match(name) or (self._is_unnamed() and _HISTDATA.match(name))
         if named and not self.selection.symbol:
-            return Key("", "-".join(filter(None, named.groups())))
+            return InstrumentKey("", "-".join(filter(None, named.groups())))
         if not (found := _BINANCE.match(name)):
-            return Key(
+            return InstrumentKey(
                 "", self.selection.symbol or re.split(r"[_. ]|-(?![A-Z]+(?![a-z]))", name)[0]
             )
         # Only spot files lack a heading, and only spot trades have a column after the maker's.
         is_spot = source.names is not source.first_row and source.names[-1] != "is_buyer_maker"
         venue = "binance-delivery" if "USD_" in found[1] else "binance" + "-futures" * (not is_spot)
-        return Key(venue if isinstance(source, CsvSource) else "", found[1])
+        return InstrumentKey(venue if isinstance(source, CsvSource) else "", found[1])

@@ -9,7 +9,7 @@ from exchange.backtest.events import blocks as b
 from exchange.backtest.events.blocks import ARRIVAL, TS, Block
 from exchange.backtest.instruments import TRUTH
 from exchange.backtest.readers import shapes
-from exchange.backtest.readers.cells import Cells
+from exchange.backtest.readers.cells import TableChunk
 from exchange.model.units import NS_PER_S
 
 _BUYS, _SELLS = ("buy", "buyer", "b", "1"), ("sell", "seller", "s", "a", "-1")
@@ -30,9 +30,9 @@ class TableRows:
     def __init__(self, shape: str, unit_ns: int) -> None:
         self._shape, self._unit_ns = shape, unit_ns
         self._ts_ns = self._arrived_ns = self._due_ns = self._rate = 0
-        self.snapshots = shapes.Snapshots()
+        self.snapshots = shapes.SnapshotDelimiter()
 
-    def convert(self, cells: Cells) -> Block:
+    def convert(self, cells: TableChunk) -> Block:
         """The events of the next rows."""
         rows = b.blank(len(cells.lines))
         rows[ARRIVAL] = cells.times("arrival", self._unit_ns, optional=True)
@@ -47,13 +47,13 @@ class TableRows:
         ways |= {"levels": self._levels}
         return ways.get(self._shape, self._derivative)(cells, rows)
 
-    def _levels(self, cells: Cells, rows: Block) -> Block:
+    def _levels(self, cells: TableChunk, rows: Block) -> Block:
         rows[b.KIND], rows[b.SIDE] = m.LEVEL, cells.choices("side", _OF_LEVEL, _SIDES)
         rows[b.PRICE], (rows[b.QTY], rows[b.SCALE]) = cells.prices("price"), cells.amounts("qty")
         flags = cells.choices("is_snapshot", TRUTH | {"": False}, "true or false")
         return self.snapshots.bounded(rows, flags.astype(bool))
 
-    def _derivative(self, cells: Cells, rows: Block) -> Block:
+    def _derivative(self, cells: TableChunk, rows: Block) -> Block:
         """A rate is paid at its row's time, or the last one announced at its `funding_time`."""
         rates = cells.floats("funding_rate")
         is_paid = ~np.isnan(rates)
@@ -79,7 +79,7 @@ class TableRows:
         return b.interleaved(layers)
 
 
-def _events(cells: Cells, rows: Block) -> Block:
+def _events(cells: TableChunk, rows: Block) -> Block:
     rows[b.KIND] = cells.choices("event", _KINDS, f"one of {', '.join(_KINDS)}")
     rows[b.SIDE] = cells.choices("side", _NAMED | _UNKNOWN, "bid, ask or empty")
     is_sided = (rows[b.KIND] <= m.TRADE) | (rows[b.KIND] == m.FILL)
@@ -89,7 +89,7 @@ def _events(cells: Cells, rows: Block) -> Block:
     return rows
 
 
-def _quotes(cells: Cells, rows: Block) -> Block:
+def _quotes(cells: TableChunk, rows: Block) -> Block:
     levels = []
     names = (name for name in cells.columns if name.startswith(("bid_price", "ask_price")))
     for name in sorted(names, key=lambda name: (len(name), name)):
@@ -100,7 +100,7 @@ def _quotes(cells: Cells, rows: Block) -> Block:
     return b.interleaved(shapes.book_layers(rows, levels))
 
 
-def _trades(cells: Cells, rows: Block) -> Block:
+def _trades(cells: TableChunk, rows: Block) -> Block:
     if "is_buyer_maker" in cells.columns:
         sides = np.where(cells.choices("is_buyer_maker", TRUTH, "true or false"), m.BID, m.ASK)
     else:

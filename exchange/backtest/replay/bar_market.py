@@ -13,8 +13,8 @@ from typing import Any, NamedTuple
 
 from exchange.backtest.bars import Bar
 from exchange.backtest.messages import Contract
-from exchange.backtest.replay.counterparty import Counterparty, awaits_fall
-from exchange.backtest.simulated import Resting, SimulatedSession, SimulatedVenue
+from exchange.backtest.replay.counterparty import SyntheticCounterparty, awaits_fall
+from exchange.backtest.simulated import RestingOrder, SimulatedSession, SimulatedVenue
 from exchange.backtest.strategy import STOP_TERMS, OwnOrder
 from exchange.model.enums import OrdStatus
 from exchange.model.notation.price_scale import PriceScale
@@ -26,7 +26,7 @@ _SIDES = ("buy", "sell")
 _NO_BOUND = Decimal("Infinity")
 
 
-class Level(NamedTuple):
+class OrderTrigger(NamedTuple):
     """The price at which a strategy's order acts inside a bar: its stop, or else its limit."""
 
     number: int
@@ -36,7 +36,7 @@ class Level(NamedTuple):
     is_below: bool  # it waits for a falling price
 
     @classmethod
-    def of(cls, order: OwnOrder, price: Decimal, *, is_stop: bool) -> Level:
+    def of(cls, order: OwnOrder, price: Decimal, *, is_stop: bool) -> OrderTrigger:
         """The level of an order's stop price or limit."""
         is_below = awaits_fall(order) if is_stop else order.side == "buy"
         return cls(order.number, order.side, price, is_stop, is_below)
@@ -74,7 +74,7 @@ class BarMarket:
         """`react` delivers the strategy's reports and applies its answers."""
         self._venue, self._own, self._contract, self._react = venue, own, contract, react
         self.symbol, self.prices = contract.symbol, prices
-        self._counterparty = Counterparty(venue, contract)
+        self._counterparty = SyntheticCounterparty(venue, contract)
         self._scale = PriceScale.of(venue.market.instrument(self.symbol))
         self.on_price: Callable[[Decimal], None] | None = None
         self.liquidation_price: Callable[[], Decimal | None] = lambda: None
@@ -150,7 +150,7 @@ class BarMarket:
             self._is_ambiguous = True
             self.ambiguous_bars += 1
 
-    def settle(self) -> list[Level]:
+    def settle(self) -> list[OrderTrigger]:
         """Let orders and the strategy act at the present price until nothing changes."""
         own = self._own
         while True:
@@ -169,7 +169,7 @@ class BarMarket:
             self.oversized_bars += 1
         return levels
 
-    def _set_bounds(self, levels: list[Level]) -> None:
+    def _set_bounds(self, levels: list[OrderTrigger]) -> None:
         if self.on_price or self._has_agents or self._is_trailing():
             self.floor, self.ceiling = _NO_BOUND, -_NO_BOUND
         else:
@@ -198,7 +198,7 @@ class BarMarket:
     def _would_take(self, order: OwnOrder, limit: Decimal) -> bool:
         """An order from before the open has rested, unless the last close was beyond it too."""
         prices = [self._price, self._last_close] if self._is_at_open else [self._price]
-        return all(map(Level.of(order, limit, is_stop=False).is_due, prices))
+        return all(map(OrderTrigger.of(order, limit, is_stop=False).is_due, prices))
 
     def replace(self, order: OwnOrder, changes: dict[str, Any]) -> None:
         """Amend an order at the present price. Call `settle` afterwards."""
@@ -214,7 +214,7 @@ class BarMarket:
             return False
         for name, is_stop in (("price", False), ("stop_price", True)):
             price = changes.get(name)
-            if price and Level.of(order, Decimal(str(price)), is_stop=is_stop).is_touched(
+            if price and OrderTrigger.of(order, Decimal(str(price)), is_stop=is_stop).is_touched(
                 self._price
             ):
                 return False
@@ -263,7 +263,7 @@ class BarMarket:
                 else:
                     self._offered[side] -= self._fill(due, self._offered[side])
 
-    def _fill(self, limits: list[Level], offered: Decimal) -> Decimal:
+    def _fill(self, limits: list[OrderTrigger], offered: Decimal) -> Decimal:
         """Fill limit orders of one side up to a quantity, and return how much was offered."""
         own = self._own
         orders = [x for x in self._orders() if x.order.number in {y.number for y in limits}]
@@ -292,7 +292,7 @@ class BarMarket:
                 self._move(resting, limit)
         return qty
 
-    def _move_to_fill_price(self, resting: Resting) -> Decimal:
+    def _move_to_fill_price(self, resting: RestingOrder) -> Decimal:
         """The engine trades at a resting order's limit, but the market may have jumped past it."""
         limit, bar, side = resting.price or self._price, self._bar, resting.order.side
         price = self._price if self._is_at_open or not bar else min(max(limit, bar.low), bar.high)
@@ -300,7 +300,7 @@ class BarMarket:
         is_better = price < limit if side == "buy" else price > limit
         return price if is_better and self._move(resting, price) else limit
 
-    def _move(self, resting: Resting, price: Decimal | None) -> bool:
+    def _move(self, resting: RestingOrder, price: Decimal | None) -> bool:
         result = self._venue.market.replace(self._own.member, resting.order_id, None, price)
         if not result.reason:
             resting.price = price
@@ -314,7 +314,7 @@ class BarMarket:
             if qty := min(self._offered[side], self._venue.largest_qty(self.symbol)):
                 self._counterparty.take(side, max(limit, tick), qty)
 
-    def _is_decided(self, before: list[Level], after: list[Level]) -> bool:
+    def _is_decided(self, before: list[OrderTrigger], after: list[OrderTrigger]) -> bool:
         """Whether an order that began or ended here would have met the other extreme otherwise."""
         bar, price, own = self._bar, self._price, self._own
         if bar is None or price == bar.open:
@@ -330,7 +330,7 @@ class BarMarket:
                 return True
         return False
 
-    def _orders(self) -> list[Resting]:
+    def _orders(self) -> list[RestingOrder]:
         return self._own.resting(self.symbol) if self._venue.resting else []
 
     def _open_qty(self, side: str) -> Decimal:
@@ -340,10 +340,10 @@ class BarMarket:
     def _is_trailing(self) -> bool:
         return any(x.order.terms.keys() & {"trail", "trail_bp"} for x in self._orders())
 
-    def _limits(self, side: str) -> list[Level]:
+    def _limits(self, side: str) -> list[OrderTrigger]:
         return [x for x in self._levels() if x.side == side and not x.is_stop]
 
-    def _levels(self) -> list[Level]:
+    def _levels(self) -> list[OrderTrigger]:
         """Of the active orders. The exits of an entry that has not filled are suspended."""
         levels = []
         for resting in self._orders():
@@ -353,7 +353,7 @@ class BarMarket:
                 continue
             if view and view.is_waiting:
                 stop_price = self._scale.decimal(view.terms.stop_price)
-                levels.append(Level.of(order, stop_price, is_stop=True))
+                levels.append(OrderTrigger.of(order, stop_price, is_stop=True))
             elif resting.price:
-                levels.append(Level.of(order, resting.price, is_stop=False))
+                levels.append(OrderTrigger.of(order, resting.price, is_stop=False))
         return levels

@@ -13,11 +13,11 @@ from typing import Any
 
 from exchange.backtest import messages as m
 from exchange.backtest.bars import Bar
-from exchange.backtest.clock import FlushableLink
+from exchange.backtest.clock import FlushableConnection
 from exchange.backtest.readers.recording import Recording
 from exchange.backtest.replay.bar_data import bar_blocks
 from exchange.backtest.replay.bar_market import BarMarket
-from exchange.backtest.simulated import Gate, SimulatedSession, SimulatedVenue
+from exchange.backtest.simulated import OrderHandlers, SimulatedSession, SimulatedVenue
 from exchange.backtest.strategy import OwnOrder
 
 OPEN_DELAY_PARTS = 10
@@ -32,7 +32,7 @@ def trades_on_bars(recording: Recording) -> bool:
     return recording.has_bars and not (recording.has_book or recording.has_trades)
 
 
-class _Stream:
+class _BarCursor:
     """The replay position in one instrument's bars.
 
     `market` is None if its orders fill against finer data.
@@ -60,7 +60,7 @@ class BarReplay:
         self,
         venue: SimulatedVenue,
         own: SimulatedSession,
-        links: tuple[FlushableLink, FlushableLink],
+        links: tuple[FlushableConnection, FlushableConnection],
         prices: dict[str, Decimal],
         reaction_ns: int,
     ) -> None:
@@ -72,7 +72,7 @@ class BarReplay:
         self.played = self.tradable = self.late_requests = 0
         self.on_close: Callable[[], None] = lambda: None
         self.on_block: Callable[[], None] = lambda: None
-        self._streams: dict[str, _Stream] = {}
+        self._streams: dict[str, _BarCursor] = {}
         self._waiting: list[Request] = []
         self._cancels: list[OwnOrder] = []
         self._live: set[str] = set()  # the symbols whose requests apply at once
@@ -87,8 +87,8 @@ class BarReplay:
             contract = recording.contract
             market = BarMarket(self._venue, self._own, contract, self._prices, self._react)
             self.markets[symbol], self._prices[symbol] = market, recording.first_price
-            self._own.gates[symbol] = Gate(self._enter, self._cancel, self._replace)
-        self._streams[symbol] = _Stream(self._rows(recording), market)
+            self._own.gates[symbol] = OrderHandlers(self._enter, self._cancel, self._replace)
+        self._streams[symbol] = _BarCursor(self._rows(recording), market)
 
     def start(self) -> None:
         """Schedule the first bars."""
@@ -127,7 +127,7 @@ class BarReplay:
             self.on_block()
             yield from zip(block.bars, block.is_high_first, strict=True)
 
-    def _schedule_next(self, stream: _Stream) -> None:
+    def _schedule_next(self, stream: _BarCursor) -> None:
         row, clock = next(stream.rows, None), self._clock
         if row is None:
             if stream.market:
@@ -141,7 +141,7 @@ class BarReplay:
         delay_ns = self._reaction_ns + 1 if self._reaction_ns < longest_ns else longest_ns
         clock.at(max(bar.start_ns + delay_ns, clock.now_ns), self._open, stream, stream.market, bar)
 
-    def _open(self, stream: _Stream, market: BarMarket, bar: Bar) -> None:
+    def _open(self, stream: _BarCursor, market: BarMarket, bar: Bar) -> None:
         if self._is_ended:
             return
         clock, now_ns = self._clock, self._clock.now_ns
@@ -209,7 +209,7 @@ class BarReplay:
             for market in markets:
                 market.settle()
 
-    def _close(self, stream: _Stream, market: BarMarket, bar: Bar) -> None:
+    def _close(self, stream: _BarCursor, market: BarMarket, bar: Bar) -> None:
         if self._is_ended:
             return
         if not (market.floor < bar.low and bar.high < market.ceiling):
@@ -222,12 +222,12 @@ class BarReplay:
         self._value(bar.end_ns)
         self._announce(stream, bar)
 
-    def _announce(self, stream: _Stream, bar: Bar) -> None:
+    def _announce(self, stream: _BarCursor, bar: Bar) -> None:
         """A bar that ends as the strategy starts is only history."""
         clock, sessions = self._clock, self._venue.sessions if self._own.is_started else ()
         clock.at(max(bar.end_ns, clock.now_ns), self._publish, stream, bar, sessions)
 
-    def _publish(self, stream: _Stream, bar: Bar, readers: Container[SimulatedSession]) -> None:
+    def _publish(self, stream: _BarCursor, bar: Bar, readers: Container[SimulatedSession]) -> None:
         if self._is_ended:
             return
         venue, symbol = self._venue, bar.symbol

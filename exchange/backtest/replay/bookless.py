@@ -8,7 +8,7 @@ from decimal import Decimal
 
 from exchange.backtest import messages as m
 from exchange.backtest.readers.recording import Recording
-from exchange.backtest.replay.counterparty import Counterparty, awaits_fall
+from exchange.backtest.replay.counterparty import SyntheticCounterparty, awaits_fall
 from exchange.backtest.replay.recorded_orders import RecordedOrders
 from exchange.backtest.simulated import SimulatedSession, SimulatedVenue
 from exchange.backtest.strategy import STOP_TERMS, OwnOrder
@@ -24,7 +24,7 @@ def fills_without_book(recording: Recording, edition: str) -> bool:
     return recording.has_bars or bool(default_of(edition, "backtest_tape_fills"))
 
 
-class Bookless:
+class TradeOnlyFills:
     """Fills a strategy's market orders and stops where the data has trades but no book.
 
     An order that cannot rest fills whole at the next trade, and a stop at its trigger.
@@ -41,7 +41,7 @@ class Bookless:
         """`uses_bars` is a released parameter. It has no effect, since `BarReplay` plays bars."""
         self.uses_bars = uses_bars
         self._venue, self._own, self._contract = venue, own, orders.contract
-        self._counterparty = Counterparty(venue, self._contract)
+        self._counterparty = SyntheticCounterparty(venue, self._contract)
         self._scale = PriceScale.of(venue.market.instrument(self._contract.symbol))
         self._waiting: list[OwnOrder] = orders.waiting  # those held back, and stops
         self._last_price: Decimal | None = None  # set when the data has ended

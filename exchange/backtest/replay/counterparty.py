@@ -24,7 +24,7 @@ def awaits_fall(order: OwnOrder) -> bool:
     return (order.side == "buy") == is_if_touched
 
 
-class Counterparty:
+class SyntheticCounterparty:
     """A synthetic trader that takes the other side of a strategy where the data has no book.
 
     It serves one instrument. `side` is always that of the strategy.

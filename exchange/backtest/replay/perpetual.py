@@ -12,7 +12,7 @@ from exchange.backtest import messages as m
 from exchange.backtest.mirror import MAKER, TAKER, UNLIMITED
 from exchange.backtest.readers.recording import Recording
 from exchange.backtest.replay.bar_market import BarMarket
-from exchange.backtest.replay.bookless import Bookless
+from exchange.backtest.replay.bookless import TradeOnlyFills
 from exchange.backtest.replay.recorded_orders import RecordedOrders
 from exchange.backtest.simulated import MEMBER, SimulatedVenue
 from exchange.model.money.margin import MARK_VALID_MAX_NS
@@ -44,7 +44,7 @@ class MarginedPerpetual:
         self._venue, self._contract, self._price = venue, recording.contract, price
         self._recorded: dict[int, Decimal] = {}
         self._first_price = recording.first_price
-        self.bookless: Bookless | BarMarket | None = None
+        self.bookless: TradeOnlyFills | BarMarket | None = None
         market, symbol, numbers = venue.market, self._contract.symbol, count(1)
         tiers = [
             (

@@ -7,7 +7,7 @@ from typing import Any
 
 from exchange.backtest import messages as m
 from exchange.backtest.events import blocks as b
-from exchange.backtest.mirror import MAKER, TAKER, Mirror
+from exchange.backtest.mirror import MAKER, TAKER, BookMirror
 from exchange.backtest.readers.recording import Recording
 from exchange.backtest.replay.recorded_orders import RecordedOrders
 from exchange.backtest.simulated import Depth, SimulatedVenue
@@ -25,7 +25,7 @@ class Player:
 
     def __init__(self, venue: SimulatedVenue, instruments: Sequence[RecordedOrders]) -> None:
         self._venue, self._instruments = venue, instruments
-        self._mirrors = [Mirror(one, one.contract, one) for one in instruments]
+        self._mirrors = [BookMirror(one, one.contract, one) for one in instruments]
         for orders, mirror in zip(instruments, self._mirrors, strict=True):
             if orders.ignores_unsided_trades:
                 mirror.ignore_unsided_trades()

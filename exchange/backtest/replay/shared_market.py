@@ -7,7 +7,7 @@ from typing import Any
 
 from exchange.engine.build import AUTO
 from exchange.sim import Market
-from exchange.sim.log import Log
+from exchange.sim.log import EngineDriver
 
 
 class SharedMarket(Market):
@@ -21,12 +21,12 @@ class SharedMarket(Market):
 
     _context = None  # no native shortcuts, which would not read `_log`
 
-    def __init__(self, market: Market, log: Log, on_use: Callable[[], None]) -> None:
+    def __init__(self, market: Market, log: EngineDriver, on_use: Callable[[], None]) -> None:
         self._shared, self._on_use = log, on_use
         vars(self).update(set_fees=market.set_fees, deposit=market.deposit)
 
     @property
-    def _log(self) -> Log:  # type: ignore[override]
+    def _log(self) -> EngineDriver:  # type: ignore[override]
         self._on_use()
         return self._shared
 

@@ -14,8 +14,8 @@ import grpc
 from exchange.api.v1 import cluster_service_pb2 as pb
 from exchange.client.calls.generated import PlainCalls
 from exchange.client.errors import Fault, OutcomeUnknownError, read_fault
-from exchange.client.shards.delivery import Call as Routed
-from exchange.client.transport.retry import Attempts, is_ambiguous
+from exchange.client.shards.delivery import UnroutedCall as Routed
+from exchange.client.transport.retry import RetryState, is_ambiguous
 from exchange.model.store.shards import STALE_DIRECTORY
 from exchange.model.versions.rules_version import RULES_8
 
@@ -49,7 +49,7 @@ class ClusterCalls(PlainCalls):
         Raises ClientError, also if no complete download succeeds within the timeout.
         """
         loop = asyncio.get_running_loop()
-        attempts = Attempts("", loop.time() + self.timeout_s)
+        attempts = RetryState("", loop.time() + self.timeout_s)
         while True:
             await self.connected(attempts)
             line, parts, index, size = self.line, bytearray(), 0, -1
@@ -122,7 +122,7 @@ class ClusterCalls(PlainCalls):
         key: str,
     ) -> Answer:
         loop = asyncio.get_running_loop()
-        attempts = Attempts(key, loop.time() + self.timeout_s)
+        attempts = RetryState(key, loop.time() + self.timeout_s)
         while True:
             await self.connected(attempts)
             attempts.sent += 1

@@ -17,7 +17,7 @@ from exchange.client.errors import Fault, UnavailableError, error_of, read_fault
 from exchange.client.shards.calls import first_answer
 from exchange.client.shards.routing import ShardRouting
 from exchange.client.shards.services import shards_of
-from exchange.client.transport.retry import Attempts
+from exchange.client.transport.retry import RetryState
 from exchange.client.transport.streams import (
     CallEndedError,
     ResumingStream,
@@ -174,7 +174,7 @@ class ServiceCalls(ShardRouting):
         return (await self._command(method, request, key, attempt_s=self.timeout_s))[0]
 
     async def _stream_once(self, method: Any, request: Any) -> AsyncGenerator[Any, None]:
-        await self.connected(Attempts("", asyncio.get_running_loop().time() + self.timeout_s))
+        await self.connected(RetryState("", asyncio.get_running_loop().time() + self.timeout_s))
         line, call = self.line, method(request, metadata=self._metadata)
         try:
             while (message := await read_message(call)) is not None:

@@ -46,8 +46,8 @@ from exchange.model.store.namespaces import (
     STEPS,
     SYMBOLS,
 )
-from exchange.model.store.shard_moves import Move, Step
-from exchange.model.store.shards import HALTS, Control, Placement
+from exchange.model.store.shard_moves import SymbolMove, SymbolMoveStep
+from exchange.model.store.shards import HALTS, MarketWideControl, Placement
 from exchange.model.venue.findings import some_of
 from exchange.model.versions.rules_version import RULES_11
 from exchange.model.versions.stored_format import Unreadable, decode_stored
@@ -64,26 +64,26 @@ async def finish_move(client: Client, symbol: str) -> None:
     """Complete or roll back a symbol's move. Raises ClientError if a shard is unreachable."""
     home = await client.shard((await client.shards())[0].name)
     while record := await home.get_record(MOVES, symbol):
-        move = _decoded(record, Move)
+        move = _decoded(record, SymbolMove)
         if move.state != model.RUNNING:
             return
         shards = await client.shard(move.from_shard), await client.shard(move.to_shard)
         with ignoring("VERSION_MISMATCH"):  # else another caller took that step
-            if ended := await _Mover(symbol, move, home, *shards).advance():
+            if ended := await _SymbolMover(symbol, move, home, *shards).advance():
                 await _put(home, MOVES, symbol, ended, record.version)
 
 
-class _Mover:
+class _SymbolMover:
     """Carries out the next step of one symbol's move between shards."""
 
     def __init__(
-        self, symbol: str, move: Move, home: Client, source: Client, target: Client
+        self, symbol: str, move: SymbolMove, home: Client, source: Client, target: Client
     ) -> None:
         self._symbol, self._move = symbol, move
         self._home, self._source, self._target = home, source, target
         self._prefix = model.parcel_of(symbol, move.number) + "/"
 
-    async def advance(self) -> Move | None:
+    async def advance(self) -> SymbolMove | None:
         """Run the next step; return the finished move after the last one, otherwise None."""
         left, left_version = await self._step_on(self._source)
         if not left.state:
@@ -106,11 +106,11 @@ class _Mover:
         state = model.DONE if arrived.state == model.IMPORTED else model.FAILED
         return replace(self._move, state=state, problem=arrived.problem)
 
-    async def _step_on(self, shard: Client) -> tuple[Step, int]:
-        step, version = await _get(shard, STEPS, self._symbol, Step)
+    async def _step_on(self, shard: Client) -> tuple[SymbolMoveStep, int]:
+        step, version = await _get(shard, STEPS, self._symbol, SymbolMoveStep)
         if step and step.number > self._move.number:  # superseded: storing this result will fail
-            return Step(step.number, model.REFUSED, "a later move has begun"), version
-        return step if step and step.number == self._move.number else Step(), version
+            return SymbolMoveStep(step.number, model.REFUSED, "a later move has begun"), version
+        return step if step and step.number == self._move.number else SymbolMoveStep(), version
 
     async def _export(self, version: int) -> None:
         try:
@@ -206,7 +206,7 @@ class _Mover:
 
     async def _refuse(self, shard: Client, version: int, problem: str) -> None:
         """Record the step as refused; compare-and-set then stops any caller from running it."""
-        step = Step(self._move.number, model.REFUSED, problem, version)
+        step = SymbolMoveStep(self._move.number, model.REFUSED, problem, version)
         await _put(shard, STEPS, self._symbol, step, version)
 
     async def _copy(self) -> None:
@@ -240,7 +240,7 @@ async def _rules_version(shard: Client) -> int:
 async def halts_before(shard: Client, version: int) -> list[str]:
     """The request ids of a shard's last halts and resumes, if older than a record's version."""
     records = await shard.list_records(CONTROLS, HALTS)
-    return [_decoded(one, Control).request_id for one in records if one.version < version]
+    return [_decoded(one, MarketWideControl).request_id for one in records if one.version < version]
 
 
 async def update_parcel(shard: Client, parts: list[pb.ParcelPart], size: int = AT_ONCE) -> None:

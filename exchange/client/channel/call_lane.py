@@ -8,10 +8,10 @@ from typing import Any
 import grpc
 
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.client.channel.machine import SessionMachine
+from exchange.client.channel.command_tracker import CommandTracker
 from exchange.client.channel.order_channel import (
-    Ending,
     Lane,
+    LaneEnd,
     LaneKey,
     OrderChannel,
     error_in,
@@ -69,7 +69,7 @@ class CallLane(Lane):
         channel.calls[key] = self
         self._key = key
         self._loop = asyncio.get_running_loop()
-        self._machine = SessionMachine[_Call]()
+        self._machine = CommandTracker[_Call]()
         self._idle_ticks = 0
 
     def has_room(self, request: Any) -> bool:
@@ -112,7 +112,7 @@ class CallLane(Lane):
         for number, result in enumerate(read_results(records), first_no):
             _resolve(self._machine.settle(number).tag, result)
 
-    def ended(self, ending: Ending) -> None:
+    def ended(self, ending: LaneEnd) -> None:
         """Fail all pending calls."""
         del self.channel.calls[self._key]
         error = ending.error

@@ -30,7 +30,7 @@ OnFrame = Callable[[int, int, int, bytes], None]
 """Takes a frame's kind, lane, number and content."""
 
 
-class Link(asyncio.Protocol):
+class GatewayLinkClient(asyncio.Protocol):
     """The client's end of a gateway link, the binary order connection to a node.
 
     `closed` is done once nothing more arrives.
@@ -85,7 +85,7 @@ class Link(asyncio.Protocol):
             self.closed.set_result(None)
 
 
-class Dialer:
+class GatewayLinkDialer:
     """Connects the gateway links of one client.
 
     `roots` are as in `Tls`, and count only with `has_tls`.
@@ -107,7 +107,7 @@ class Dialer:
         has_ended: Callable[[], bool],
         offer: pb.LinkOffer,
         on_frame: OnFrame,
-    ) -> Link | None:
+    ) -> GatewayLinkClient | None:
         """None if the offer is empty, or if it fails. A new problem is logged.
 
         `name` is the host that the gRPC channel expects, and `has_ended` asks about its call.
@@ -115,7 +115,7 @@ class Dialer:
         if offer.version != frames.VERSION:
             self.problems.pop(cluster, None)
             return None
-        link, host = Link(offer.ticket, on_frame), offer.host or name
+        link, host = GatewayLinkClient(offer.ticket, on_frame), offer.host or name
         loop = asyncio.get_running_loop()
         try:
             with ExitStack() as on_failure:
@@ -137,7 +137,9 @@ class Dialer:
         self.problems.pop(cluster, None)
         return link
 
-    async def _greet(self, link: Link, transport: asyncio.Transport, name: str) -> None:
+    async def _greet(
+        self, link: GatewayLinkClient, transport: asyncio.Transport, name: str
+    ) -> None:
         if transport.is_closing():
             raise ConnectionError("the connection was closed at once")
         keep_alive(transport.get_extra_info("socket"))

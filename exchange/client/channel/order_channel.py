@@ -18,8 +18,8 @@ import grpc
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.cancellation import cancel_until_done
-from exchange.client.channel.gateway_link import Link, OnFrame
-from exchange.client.channel.machine import Message
+from exchange.client.channel.command_tracker import CommandMessage
+from exchange.client.channel.gateway_link import GatewayLinkClient, OnFrame
 from exchange.client.errors import DETAILS_KEY, read_fault
 from exchange.model.notation.price_scale import PRICE_SCALES_KEY
 from exchange.model.store.shards import ROUTING_KEY
@@ -27,7 +27,7 @@ from exchange.protocols.gateway_link import frames
 
 Metadata = tuple[tuple[str, str], ...]
 RpcError = grpc.aio.AioRpcError
-Dial = Callable[[pb.LinkOffer, OnFrame], Awaitable[Link | None]]
+Dial = Callable[[pb.LinkOffer, OnFrame], Awaitable[GatewayLinkClient | None]]
 
 ORDER_CHANNEL = "/exchange.api.v1.OrderService/OrderChannel"
 DELEGATION_KEY = "lockstep-service"
@@ -86,7 +86,7 @@ def error_in(status: pb.LaneStatus) -> RpcError:
     return rpc_error(code, status.message, status.details)
 
 
-class Ending(NamedTuple):
+class LaneEnd(NamedTuple):
     """Why a lane of an order channel ended. `error` is None if the client was closed.
 
     `is_settled`: the node confirmed that no unanswered command was admitted.
@@ -121,7 +121,7 @@ class Lane:
         """Handle fixed records: results from a request number on, or reports up to a position."""
         raise NotImplementedError
 
-    def ended(self, ending: Ending) -> None:
+    def ended(self, ending: LaneEnd) -> None:
         """Handle the end of the lane or its channel; the lane is already unregistered."""
         raise NotImplementedError
 
@@ -161,13 +161,13 @@ class OrderChannel:
         why_cancelled: Callable[[], RpcError | None],
         dial: Dial | None = None,
     ) -> None:
-        self.link: Link | None = None
+        self.link: GatewayLinkClient | None = None
         self._dial = dial
         self._frames: list[bytes] = []
         self.call = call
         self.limits = pb.ChannelLimits()
         self.is_open = self.is_retired = False
-        self.ending: Ending | None = None
+        self.ending: LaneEnd | None = None
         self.lanes: dict[int, Lane] = {}
         self.calls: dict[LaneKey, Any] = {}
         self.before_write: list[Callable[[], None]] = []
@@ -215,7 +215,7 @@ class OrderChannel:
             raw = pb.OrderChannelRequest(lanes=[request]).SerializeToString()
             self._send_frame(frames.frame(frames.CHANNEL, raw))
 
-    def send_commands(self, lane: int, message: Message) -> None:
+    def send_commands(self, lane: int, message: CommandMessage) -> None:
         """Queue commands of a lane."""
         if self.link is None:
             self.send(pb.LaneRequest(lane=lane, commands=message.request()), message.size)
@@ -233,7 +233,7 @@ class OrderChannel:
         if self.link is not None and not self.link.transport.is_closing():
             self.link.transport.write(data)
 
-    def end(self, ending: Ending) -> None:
+    def end(self, ending: LaneEnd) -> None:
         """End the stream and all lanes. Only the first call counts."""
         if self.ending is not None:
             return
@@ -252,7 +252,7 @@ class OrderChannel:
 
     async def _run(self) -> None:
         writer = asyncio.create_task(self._write(), name="order-channel-write")
-        ending = Ending(rpc_error(grpc.StatusCode.UNAVAILABLE, "the exchange ended the stream"))
+        ending = LaneEnd(rpc_error(grpc.StatusCode.UNAVAILABLE, "the exchange ended the stream"))
         try:
             while (response := await self.call.read()) is not grpc.aio.EOF:
                 self._silent_ticks = 0
@@ -262,21 +262,21 @@ class OrderChannel:
                         continue  # the next read says why
                 self._take(response)
         except RpcError as error:
-            ending = Ending(error)
+            ending = LaneEnd(error)
             if self.link is not None:
                 await asyncio.wait([self.link.closed], timeout=LAST_FRAMES_S)
         except asyncio.CancelledError:  # cancellation: the task ends here
-            ending = Ending(self._why_cancelled())
+            ending = LaneEnd(self._why_cancelled())
         finally:
             self.end(ending)
             self.wake.set()
             await asyncio.wait([writer], timeout=LAST_WRITE_S)
             cancel_until_done(writer)
 
-    def _adopt(self, link: Link | None) -> None:
+    def _adopt(self, link: GatewayLinkClient | None) -> None:
         self.link = link
         if link is not None:
-            lost = Ending(rpc_error(grpc.StatusCode.UNAVAILABLE, "the gateway link was lost"))
+            lost = LaneEnd(rpc_error(grpc.StatusCode.UNAVAILABLE, "the gateway link was lost"))
             link.closed.add_done_callback(lambda _: self.end(lost))
             if self.ending is not None:
                 link.transport.abort()
@@ -298,11 +298,11 @@ class OrderChannel:
                 continue
             if part.HasField("status") and not part.request_nos:
                 del self.lanes[part.lane]
-                lane.ended(Ending(error_in(part.status), is_settled=True))
+                lane.ended(LaneEnd(error_in(part.status), is_settled=True))
             else:
                 lane.receive(part)
         if response.HasField("end"):
-            self.end(Ending(error_in(response.end), is_settled=True))
+            self.end(LaneEnd(error_in(response.end), is_settled=True))
 
     async def _write(self) -> None:
         # Ignore write errors: the reader reports the same failure.
@@ -340,11 +340,11 @@ class OrderChannel:
         is_owed = any(lane.is_owed for lane in self.lanes.values())
         self._silent_ticks = self._silent_ticks + 1 if is_owed else 0
         if self._idle_ticks > (1 if self.is_retired else IDLE_TICKS):
-            self.end(Ending(rpc_error(grpc.StatusCode.UNAVAILABLE, "the channel was idle")))
+            self.end(LaneEnd(rpc_error(grpc.StatusCode.UNAVAILABLE, "the channel was idle")))
         elif self._on_silent and self._silent_ticks > SILENT_TICKS:
             self._on_silent()
             silent = "the node owed answers and gave none"
-            self.end(Ending(rpc_error(grpc.StatusCode.UNAVAILABLE, silent)))
+            self.end(LaneEnd(rpc_error(grpc.StatusCode.UNAVAILABLE, silent)))
 
 
 def in_doubt(error: RpcError) -> RpcError:

@@ -16,7 +16,7 @@ from exchange.client.decimals import price_units, quantity_units
 from exchange.client.displayed import Displayed, displayed_number
 from exchange.client.orders.terms import Terms
 from exchange.model.notation.decimals import parse_decimal
-from exchange.model.orders.term_table import Unit
+from exchange.model.orders.term_table import TermUnit
 
 _signature = functools.cache(inspect.signature)
 _TERMS = [one.name for one in dataclasses.fields(Terms) if str(one.type).startswith("Number")]
@@ -70,7 +70,7 @@ async def refuse_negative(client: Any, method: str, given: Mapping[str, Any]) ->
     if method in _ORDER_METHODS:
         positive.append(("quantity", given.get("qty")))
         if terms:
-            prices += [(symbol, price) for price in terms.numbers(Unit.PRICE)]
+            prices += [(symbol, price) for price in terms.numbers(TermUnit.PRICE)]
             positive += [("trail", terms.trail), *(("quantity", x) for x in terms.quantities())]
     for quote in given.get("quotes", ()):
         for qty, price in filter(None, (quote.bid, quote.ask)):

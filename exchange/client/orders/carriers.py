@@ -1,6 +1,6 @@
 """One logon of an order session: a lane of an order channel, or a gRPC stream of its own.
 
-A carrier sends what its `SessionMachine` has queued and feeds it the results. It never reconnects.
+A carrier sends what its `CommandTracker` has queued and feeds it the results. It never reconnects.
 """
 
 from __future__ import annotations
@@ -16,12 +16,17 @@ import grpc
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.cancellation import cancel_until_done
-from exchange.client.channel.machine import Message, Post, SessionMachine, Tag
-from exchange.client.channel.order_channel import Ending, Lane, LaneKey, OrderChannel, rpc_error
+from exchange.client.channel.command_tracker import (
+    CommandMessage,
+    CommandTracker,
+    PendingBatch,
+    Tag,
+)
+from exchange.client.channel.order_channel import Lane, LaneEnd, LaneKey, OrderChannel, rpc_error
 from exchange.client.errors import ClientError, Fault, UnavailableError, read_fault
 from exchange.client.transport.caller import CLIENT_CLOSED, Caller
-from exchange.client.transport.retry import Attempts
-from exchange.client.transport.route import SILENT, Line, is_cancelled
+from exchange.client.transport.retry import RetryState
+from exchange.client.transport.route import SILENT, NodeConnection, is_cancelled
 from exchange.client.transport.streams import CallEndedError, read_message
 from exchange.protocols.gateway_link.reports import read_results
 
@@ -48,7 +53,7 @@ _ENDED = Fault("UNAVAILABLE", "STREAM_ENDED", "the exchange ended the stream")
 
 
 @dataclass(eq=False)
-class Session(Generic[Tag]):
+class SessionContext(Generic[Tag]):
     """The state of a client's order session that survives reconnects: queue and callbacks.
 
     Attributes:
@@ -59,8 +64,8 @@ class Session(Generic[Tag]):
     """
 
     caller: Caller
-    machine: SessionMachine[Tag]
-    on_answer: Callable[[Post[Tag]], None]
+    machine: CommandTracker[Tag]
+    on_answer: Callable[[PendingBatch[Tag]], None]
     on_end: OnEnd
     cancel_on_disconnect: bool = False
     omit_reports: bool = False
@@ -70,7 +75,7 @@ class Session(Generic[Tag]):
     async def log_on(self, after: Fault | None = None) -> Carrier:
         """Wait out a failover within the client's timeout. Raises ClientError."""
         loop, caller, logon_s, fault = asyncio.get_running_loop(), self.caller, LOGON_S, after
-        attempts = Attempts("", loop.time() + caller.timeout_s)
+        attempts = RetryState("", loop.time() + caller.timeout_s)
         caller.watch_leader()
         while True:
             if fault is not None:
@@ -114,7 +119,7 @@ class Carrier(ABC):
     `logon` is the exchange's answer, and `epoch` that of the primary that gave it.
     """
 
-    def __init__(self, session: Session[Any], line: Line) -> None:
+    def __init__(self, session: SessionContext[Any], line: NodeConnection) -> None:
         self.logon, self.epoch = pb.LogonAck(), 0
         self.failure: ClientError | None = None
         self.on_end: OnEnd = lambda _: None  # until its owner has it
@@ -145,7 +150,7 @@ class Carrier(ABC):
         """Wait until it has no task left."""
 
     @abstractmethod
-    def _send(self, message: Message) -> None:
+    def _send(self, message: CommandMessage) -> None:
         """Write a message in a later turn of the loop."""
 
     def _logged_on(self, call: object, first: pb.OrderSessionResponse) -> None:
@@ -181,7 +186,11 @@ class _LaneCarrier(Carrier, Lane):
     """Carries an order session on a lane of a shared order channel."""
 
     def __init__(
-        self, session: Session[Any], line: Line, channel: OrderChannel, key: LaneKey
+        self,
+        session: SessionContext[Any],
+        line: NodeConnection,
+        channel: OrderChannel,
+        key: LaneKey,
     ) -> None:
         Carrier.__init__(self, session, line)
         self._answered: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -209,7 +218,7 @@ class _LaneCarrier(Carrier, Lane):
     def receive_records(self, _: int, records: bytes) -> None:
         self._take(read_results(records))
 
-    def ended(self, ending: Ending) -> None:
+    def ended(self, ending: LaneEnd) -> None:
         if self.logon.session_id:
             self._lost(read_fault(ending.error) if ending.error else CLIENT_CLOSED)
         elif ending.error is None:
@@ -221,7 +230,7 @@ class _LaneCarrier(Carrier, Lane):
         self.is_over = True
         Lane.leave(self)
 
-    def _send(self, message: Message) -> None:
+    def _send(self, message: CommandMessage) -> None:
         self._has_sent = True
         self.channel.send_commands(self.number, message)
 
@@ -234,11 +243,11 @@ class _StreamCarrier(Carrier):
 
     _running: set[asyncio.Task[None]] = set()  # noqa: RUF012 - the loop keeps only weak references
 
-    def __init__(self, session: Session[Any]) -> None:
+    def __init__(self, session: SessionContext[Any]) -> None:
         caller, start = session.caller, session.open_stream
         super().__init__(session, caller.line)
         self._call = start() if start else caller._orders.OrderSession(metadata=caller.metadata)
-        self._unwritten: asyncio.Queue[Message | None] = asyncio.Queue()
+        self._unwritten: asyncio.Queue[CommandMessage | None] = asyncio.Queue()
         self._owed = self._silent_looks = 0
 
     async def open(self) -> None:
@@ -261,7 +270,7 @@ class _StreamCarrier(Carrier):
     async def finished(self) -> None:
         await asyncio.wait([self._task])
 
-    def _send(self, message: Message) -> None:
+    def _send(self, message: CommandMessage) -> None:
         self._owed += message.size
         self._unwritten.put_nowait(message)
 

@@ -15,7 +15,7 @@ from google.rpc.status_pb2 import Status
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.common_pb2 import ResponseHeader
-from exchange.client.channel.order_channel import TICK_S, Ending, LaneKey, OrderChannel, rpc_error
+from exchange.client.channel.order_channel import TICK_S, LaneEnd, LaneKey, OrderChannel, rpc_error
 from exchange.client.errors import DOMAIN
 from exchange.client.orders.shared_stream import SharedStream, StreamLane
 from exchange.client.transport.caller import Caller
@@ -46,12 +46,12 @@ def report_pages(
     def open_stream(seq: int) -> Call[Page]:
         request = pb.SubscribeExecutionsRequest(member=member, source_prefix=source_prefix)
         request.start_seq = seq
-        return cast("Call[Page]", _Spliced(caller, request))
+        return cast("Call[Page]", _SplicedReportStream(caller, request))
 
     return messages_of(caller, open_stream, start_seq)
 
 
-class _Spliced:
+class _SplicedReportStream:
     """A member's execution reports: first from the gRPC stream, then live from a gateway link.
 
     Without a link, all come from the stream.
@@ -120,7 +120,7 @@ class _TailLane(StreamLane):
         self._silent_ticks += 1
         if self._silent_ticks * TICK_S > SILENCE_S:
             self.leave()
-            self.ended(Ending(rpc_error(grpc.StatusCode.OK, "")))
+            self.ended(LaneEnd(rpc_error(grpc.StatusCode.OK, "")))
 
     def receive(self, response: pb.LaneResponse) -> None:
         self._header = self._parse(response.message).header
@@ -149,4 +149,4 @@ class _TailLane(StreamLane):
             status = Status()
             status.details.add().Pack(ErrorInfo(reason=SLOW_READER, domain=DOMAIN))
             code, details = grpc.StatusCode.RESOURCE_EXHAUSTED, status.SerializeToString()
-            self.ended(Ending(rpc_error(code, "the reader is behind", details)))
+            self.ended(LaneEnd(rpc_error(code, "the reader is behind", details)))

@@ -21,14 +21,14 @@ from typing import TYPE_CHECKING, Self
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.cancellation import cancel_until_done
-from exchange.client.channel.machine import Message, Post, SessionMachine
+from exchange.client.channel.command_tracker import CommandMessage, CommandTracker, PendingBatch
 from exchange.client.errors import (
     ClientError,
     Fault,
     OutcomeUnknownError,
     UnavailableError,
 )
-from exchange.client.orders.carriers import LOGON_S, Carrier, Session
+from exchange.client.orders.carriers import LOGON_S, Carrier, SessionContext
 from exchange.client.orders.commands import Command
 from exchange.client.transport.caller import CLIENT_CLOSED, Caller, Metadata
 
@@ -65,8 +65,8 @@ class OrderSession:
         self.reconnects = 0
         self.on_failure: Callable[[ClientError], None] = lambda _: None
         self._reconnect = reconnect and not cancel_on_disconnect
-        self._machine = SessionMachine[_Results]()
-        self._session = Session(
+        self._machine = CommandTracker[_Results]()
+        self._session = SessionContext(
             *(caller, self._machine, self._on_answer, self._on_end, cancel_on_disconnect),
             open_stream=lambda: stub.OrderSession(metadata=metadata),
         )
@@ -161,7 +161,7 @@ class OrderSession:
             self._room.clear()
             await self._room.wait()
 
-    def _on_answer(self, post: Post[_Results]) -> None:
+    def _on_answer(self, post: PendingBatch[_Results]) -> None:
         if not post.tag.done():
             post.tag.set_result(post.results)
         self._room.set()
@@ -216,6 +216,6 @@ class OrderSession:
             raise RuntimeError("the session is not open")
 
 
-def _keys(message: Message) -> list[str]:
+def _keys(message: CommandMessage) -> list[str]:
     items = pb.OrderSessionRequest.FromString(message.request()).commands
     return [getattr(item, item.WhichOneof("command") or "submit").cl_ord_id for item in items]

@@ -11,9 +11,9 @@ from collections.abc import Callable, Sequence
 from google.protobuf.message import DecodeError
 
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.client.channel.machine import Post, SessionMachine
+from exchange.client.channel.command_tracker import CommandTracker, PendingBatch
 from exchange.client.errors import Fault, OverloadedError, UnavailableError
-from exchange.client.orders.carriers import Carrier, OnEnd, Session
+from exchange.client.orders.carriers import Carrier, OnEnd, SessionContext
 from exchange.client.orders.commands import Command
 from exchange.client.transport.caller import Caller
 from exchange.protocols.gateway_link.commands import put_command
@@ -42,7 +42,7 @@ class SharedSession:
     def __init__(self, on_end: OnEnd) -> None:
         self.logon, self.epoch = pb.LogonAck(), 0
         self._on_end = on_end
-        self._machine = SessionMachine[Done | None]()
+        self._machine = CommandTracker[Done | None]()
         self._results: list[pb.CommandResult] = []
 
     @property
@@ -82,7 +82,7 @@ class SharedSession:
         """Log off after the commands already posted. No callback is called afterwards."""
         self._carrier.leave()
 
-    def _on_answer(self, post: Post[Done | None]) -> None:
+    def _on_answer(self, post: PendingBatch[Done | None]) -> None:
         self._results += post.results
         if post.tag is not None:
             results, self._results = self._results, []
@@ -94,7 +94,9 @@ async def open_shared_session(
 ) -> SharedSession:
     """Log on, waiting out a failover within the client's timeout. Raises ClientError."""
     new = SharedSession(on_end)
-    session = Session(caller, new._machine, new._on_answer, new._on_end, cancel_on_disconnect)
+    session = SessionContext(
+        caller, new._machine, new._on_answer, new._on_end, cancel_on_disconnect
+    )
     new._carrier = await session.log_on()
     new.logon, new.epoch = new._carrier.logon, new._carrier.epoch
     return new

@@ -9,7 +9,7 @@ from typing import Any
 import grpc
 
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.client.channel.order_channel import Ending, Lane, LaneKey, OrderChannel
+from exchange.client.channel.order_channel import Lane, LaneEnd, LaneKey, OrderChannel
 from exchange.client.transport.caller import Caller
 from exchange.rpc.catalogue import rpc_of
 
@@ -60,7 +60,7 @@ class StreamLane(Lane):
         self._parse = rpc.response_class.FromString
         self._messages: deque[Any] = deque()
         self._arrived = asyncio.Event()
-        self._ending: Ending | None = None
+        self._ending: LaneEnd | None = None
         self._consumed = 0
 
     async def read(self) -> Any:
@@ -89,14 +89,14 @@ class StreamLane(Lane):
     def cancel(self) -> None:
         """End the stream."""
         self.leave()
-        self.ended(Ending(None))
+        self.ended(LaneEnd(None))
 
     def receive(self, response: pb.LaneResponse) -> None:
         """Queue a message."""
         self._messages.append(response.message)
         self._arrived.set()
 
-    def ended(self, ending: Ending) -> None:
+    def ended(self, ending: LaneEnd) -> None:
         """The reader learns of it after the queued messages."""
         self._ending = ending
         self._arrived.set()

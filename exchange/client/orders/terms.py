@@ -12,7 +12,7 @@ from exchange.client.decimals import Number, amount_text, price_units, quantity_
 from exchange.client.orders.generated import TermFields
 from exchange.model.enums import TrailUnit
 from exchange.model.notation.price_scale import DEFAULT_SCALE, PriceScale
-from exchange.model.orders.term_table import NAMED_TERMS, Term, Unit
+from exchange.model.orders.term_table import NAMED_TERMS, Term, TermUnit
 
 BASIS_POINTS = "bp"
 
@@ -21,18 +21,18 @@ BASIS_POINTS = "bp"
 class Terms(TermFields):
     """Optional order terms beyond price and quantity; `TermFields` describes them."""
 
-    def numbers(self, *units: Unit) -> list[Number]:
+    def numbers(self, *units: TermUnit) -> list[Number]:
         """The terms of these units that are given."""
         found = (getattr(self, term.option) for term in NAMED_TERMS if term.unit in units)
         return [one for one in found if one is not None]
 
     def prices(self) -> list[Number]:
         """The prices and price differences that are given."""
-        return self.numbers(Unit.PRICE, Unit.TRAIL, Unit.OFFSET)
+        return self.numbers(TermUnit.PRICE, TermUnit.TRAIL, TermUnit.OFFSET)
 
     def quantities(self) -> list[Number]:
         """The quantities that are given."""
-        return [qty for qty in self.numbers(Unit.QUANTITY) if qty]
+        return [qty for qty in self.numbers(TermUnit.QUANTITY) if qty]
 
     def needs_scale(self) -> bool:
         """Whether a quantity is decimal, so that the instrument's decimals must be known."""
@@ -79,14 +79,14 @@ def _is_in_points(trail: Number) -> bool:
 
 def _api_value(term: Term, value: Any, qty_decimals: int, scale: PriceScale) -> Any:
     match term.unit:
-        case Unit.TRAIL if _is_in_points(value):
+        case TermUnit.TRAIL if _is_in_points(value):
             value = quantity_units(value.removesuffix(BASIS_POINTS), 0)
-        case Unit.PRICE | Unit.TRAIL | Unit.OFFSET:
-            value = price_units(value, scale if term.unit is Unit.PRICE else scale.steps)
-        case Unit.QUANTITY:
+        case TermUnit.PRICE | TermUnit.TRAIL | TermUnit.OFFSET:
+            value = price_units(value, scale if term.unit is TermUnit.PRICE else scale.steps)
+        case TermUnit.QUANTITY:
             value = quantity_units(value, qty_decimals)
-        case Unit.CASH:
+        case TermUnit.CASH:
             value = amount_text(value)
-        case Unit.CHOICE:
+        case TermUnit.CHOICE:
             value = number(term.choices, value)
     return value

@@ -49,7 +49,7 @@ def _part(page: Page, seqs: range) -> Page:
     )
 
 
-class Arrivals(Generic[Shard]):
+class MovedOrderBarrier(Generic[Shard]):
     """Holds back a moved order's arrival until the member's other shard streams catch up.
 
     Args:

@@ -31,7 +31,7 @@ Sent = tuple[Any, int]
 
 
 @dataclass(frozen=True, slots=True)
-class Call:
+class UnroutedCall:
     """A unary RPC request that is not yet bound to a shard."""
 
     request: Any
@@ -47,7 +47,7 @@ class Call:
         """Return the RPC's stub method on `client`'s connection."""
         return getattr(client._route.stub(self.rpc.service.name), self.rpc.name)
 
-    def changed(self, **fields: Any) -> Call:
+    def changed(self, **fields: Any) -> UnroutedCall:
         """A copy of the call with other values in some fields of its request."""
         request = type(self.request)()
         request.CopyFrom(self.request)
@@ -96,7 +96,7 @@ class ShardDelivery(ShardCalls):
             self._shard_views[name] = shards, view
         return view
 
-    async def on(self, name: str, rpc: Call) -> Sent:
+    async def on(self, name: str, rpc: UnroutedCall) -> Sent:
         """Make a call on one shard."""
         view = self.via(name)
         try:
@@ -117,7 +117,7 @@ class ShardDelivery(ShardCalls):
         return await asyncio.shield(waiting[symbol])
 
     async def _locate(self, symbol: str) -> bool:
-        ask = Call(GetInstrumentRequest(symbol=symbol))
+        ask = UnroutedCall(GetInstrumentRequest(symbol=symbol))
         with suppress(TimeoutError, ClientError, RuntimeError):  # RuntimeError: client closed
             async with asyncio.timeout(self.timeout_s):
                 while True:
@@ -127,7 +127,7 @@ class ShardDelivery(ShardCalls):
                     await asyncio.sleep(MOVE_POLL_S)
         return False
 
-    async def _by_symbol(self, symbol: str, call: Call) -> Sent:
+    async def _by_symbol(self, symbol: str, call: UnroutedCall) -> Sent:
         directory = self.shard_directory
         name = directory.owner(symbol)
         before = name, directory.shards[name].endpoints
@@ -154,7 +154,7 @@ class ShardDelivery(ShardCalls):
         directory.load(answer.shards)
         return True
 
-    async def _by_id(self, call: Call) -> Sent:
+    async def _by_id(self, call: UnroutedCall) -> Sent:
         number = getattr(call.request, "trade_id", 0) or getattr(call.request, "order_id", 0)
         return await self.on(self.shard_directory.of_id(number), call)
 
@@ -164,12 +164,12 @@ class ShardDelivery(ShardCalls):
         given = [row for row in directory.shards.values() if {*row.endpoints} & {*self.endpoints}]
         return self.pinned(given[0].name) if len(given) > 1 else self.with_routing(routed=False)
 
-    async def _on_own_cluster(self, call: Call) -> Sent:
+    async def _on_own_cluster(self, call: UnroutedCall) -> Sent:
         view = self._own_cluster()
         method = call.method(view)
         return await view._command(method, call.request, call.key, attempt_s=call.attempt_s)
 
-    async def _at_home(self, call: Call) -> Sent:
+    async def _at_home(self, call: UnroutedCall) -> Sent:
         sent = await self.on(self.shard_directory.home, call)
         if call.rpc.changes_shared_state(call.request):
             behind = await self._confirm()

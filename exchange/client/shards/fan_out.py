@@ -20,7 +20,7 @@ from exchange.client.errors import (
     UnavailableError,
 )
 from exchange.client.shards.calls import first_answer
-from exchange.client.shards.delivery import Call, Sent, ShardDelivery, all_of
+from exchange.client.shards.delivery import Sent, ShardDelivery, UnroutedCall, all_of
 from exchange.client.shards.moved_symbols import has_moved
 from exchange.model.enums import KillScope
 from exchange.model.reject import RejectReason
@@ -36,16 +36,16 @@ class FanOut(ShardDelivery):
     It also places new listings.
     """
 
-    async def _decide(self, call: Call) -> Sent:
+    async def _decide(self, call: UnroutedCall) -> Sent:
         sent = await first_answer(self.on(name, call) for name in self.shard_directory.shards)
         await self._confirm()
         return sent
 
-    async def _instruments(self, call: Call) -> Sent:
+    async def _instruments(self, call: UnroutedCall) -> Sent:
         directory = self.shard_directory
         return await self._page(call, None if directory.missing is None else directory.unlisted)
 
-    async def _page(self, call: Call, missing: dict[str, str] | None = None) -> Sent:
+    async def _page(self, call: UnroutedCall, missing: dict[str, str] | None = None) -> Sent:
         """Page through the shards in turn; the page token starts with the shard's position."""
         wanted = self.split(getattr(call.request, "symbols", ()))
         names = list(wanted or self.shard_directory.shards)
@@ -79,7 +79,7 @@ class FanOut(ShardDelivery):
             found.setdefault(self.shard_directory.owner(symbol), []).append(symbol)
         return found
 
-    async def _risk_settings(self, call: Call) -> Sent:
+    async def _risk_settings(self, call: UnroutedCall) -> Sent:
         """Home's settings, then what the other shards have for their own symbols."""
         page, count = await self._page(call)
         if not (call.request.page_token or "0/").startswith("0/"):
@@ -89,7 +89,7 @@ class FanOut(ShardDelivery):
                     rows.remove(row)
         return page, count
 
-    async def _everywhere(self, call: Call) -> Sent:
+    async def _everywhere(self, call: UnroutedCall) -> Sent:
         if getattr(getattr(call.request, "target", None), "scope", 0) == KillScope.SESSION:
             return await self.on(
                 self.shard_directory.of_session(call.request.target.session_id), call
@@ -106,7 +106,7 @@ class FanOut(ShardDelivery):
         self._fail_for({name: one.message for name, one in missing.items()}, answer)
         return answer, max(count for _, count in done.values())
 
-    async def _fan_out(self, call: Call) -> tuple[dict[str, Sent], dict[str, ClientError]]:
+    async def _fan_out(self, call: UnroutedCall) -> tuple[dict[str, Sent], dict[str, ClientError]]:
         """The answers and errors of all shards, home first."""
         directory = self.shard_directory
         results: dict[str, Sent | ClientError] = {}
@@ -138,14 +138,14 @@ class FanOut(ShardDelivery):
             {name: one for name, one in rows if isinstance(one, ClientError)},
         )
 
-    async def _quote(self, call: Call) -> Sent:
+    async def _quote(self, call: UnroutedCall) -> Sent:
         """Send a mass quote. Quotes for moved symbols are not retried, but update the directory."""
         sent = await self._quote_parts(call)
         moved = {one.reports[0].symbol for one in sent[0].results if has_moved(one)}
         await asyncio.gather(*map(self.locate, moved))
         return sent
 
-    async def _quote_parts(self, call: Call) -> Sent:
+    async def _quote_parts(self, call: UnroutedCall) -> Sent:
         request, directory = call.request, self.shard_directory
         owners = [directory.owner(entry.symbol) for entry in request.entries]
         if len(set(owners)) <= 1:
@@ -163,7 +163,7 @@ class FanOut(ShardDelivery):
         first, count = sent[names[0]]
         return orders.MassQuoteResponse(header=first.header, results=merged), count
 
-    async def _rows(self, call: Call) -> Sent:
+    async def _rows(self, call: UnroutedCall) -> Sent:
         """A table, split by symbol. Every shard checks its part before any of them applies it."""
         table, parts = call.rpc.rules.symbol.partition(".")[0], dict[str, list[Any]]()
         for row in getattr(call.request, table):
@@ -183,7 +183,9 @@ class FanOut(ShardDelivery):
             raise next(iter(results.values()))
         return answer, 1
 
-    async def _send_parts(self, calls: dict[str, Call], *, validate_only: bool) -> dict[str, Any]:
+    async def _send_parts(
+        self, calls: dict[str, UnroutedCall], *, validate_only: bool
+    ) -> dict[str, Any]:
         """Each shard's answer, or its exception."""
         sent = (
             self.on(name, one.changed(validate_only=validate_only)) for name, one in calls.items()
@@ -199,7 +201,7 @@ class FanOut(ShardDelivery):
         names = await self.place_symbols(rows)
         for index, (row, name) in enumerate(zip(rows, names, strict=True)):
             if shard and name != shard:
-                ask = Call(GetInstrumentRequest(symbol=row.symbol))
+                ask = UnroutedCall(GetInstrumentRequest(symbol=row.symbol))
                 try:
                     await self.on(name, ask)
                 except NotFoundError:  # left by a listing that failed, or by a rename
@@ -207,11 +209,11 @@ class FanOut(ShardDelivery):
                     names[index] = (await self.place_symbols([row]))[0]
         return names
 
-    async def _create(self, call: Call) -> Sent:
+    async def _create(self, call: UnroutedCall) -> Sent:
         (name,) = await self.place([call.request.instrument])
         return await self.on(name, call)
 
-    async def _create_batch(self, call: Call) -> Sent:
+    async def _create_batch(self, call: UnroutedCall) -> Sent:
         requests = call.request.requests
         names = await self.place([one.instrument for one in requests])
         parts = {name: list[Any]() for name in names or [self.shard_directory.home]}
@@ -222,7 +224,7 @@ class FanOut(ShardDelivery):
         )
         return _merged([answer for answer, _ in sent]), sent[0][1]
 
-    async def _update(self, call: Call) -> Sent:
+    async def _update(self, call: UnroutedCall) -> Sent:
         request = call.request
         if request.new_symbol:
             renamed = type(request.instrument)(symbol=request.new_symbol)

@@ -20,7 +20,7 @@ from exchange.client.errors import (
     UnavailableError,
 )
 from exchange.client.shards.calls import first_answer
-from exchange.client.shards.delivery import Call, Sent, ShardDelivery, all_of
+from exchange.client.shards.delivery import Sent, ShardDelivery, UnroutedCall, all_of
 from exchange.client.shards.moved_symbols import has_moved, identity, is_duplicate
 from exchange.model.enums import OrdStatus
 from exchange.model.orders.identity import reused_id_text
@@ -178,7 +178,7 @@ class OrderRouting(ShardDelivery):
                 return (await self.locate_order(query))[0]
         return name or directory.home
 
-    async def _submit(self, call: Call) -> Sent:
+    async def _submit(self, call: UnroutedCall) -> Sent:
         order, directory = call.request.order, self.shard_directory
         directory.trim()
         directory.note(order.cl_ord_id, directory.owner(order.symbol))
@@ -192,7 +192,7 @@ class OrderRouting(ShardDelivery):
             await self._bring_up_to_date(sent[0].reports[-1])
         return sent
 
-    async def _submit_list(self, call: Call) -> Sent:
+    async def _submit_list(self, call: UnroutedCall) -> Sent:
         listed, directory = call.request.orders, self.shard_directory
         symbol = listed[0].symbol if listed else ""
         sent = await self._by_symbol(symbol, call)
@@ -214,14 +214,14 @@ class OrderRouting(ShardDelivery):
         directory, found = self.shard_directory, dict[int, orders.SubmitOrderResponse]()
 
         async def ask(name: str, at: int, order: orders.NewOrder) -> None:
-            read = Call(
+            read = UnroutedCall(
                 orders.GetOrderRequest(
                     cl_ord_id=order.cl_ord_id, account=order.account, id_scope=order.id_scope
                 )
             )
             if (await self.on(name, read))[0].order.symbol == order.symbol:
                 request = orders.SubmitOrderRequest(order=order)
-                answer, _ = await self.on(name, Call(request, order.cl_ord_id))
+                answer, _ = await self.on(name, UnroutedCall(request, order.cl_ord_id))
                 if not (is_duplicate(answer.reports) or has_moved(answer)):
                     await self._bring_up_to_date(answer.reports[-1])
                     found[at] = answer
@@ -237,7 +237,7 @@ class OrderRouting(ShardDelivery):
                 await asyncio.gather(*map(search, directory.shards))
         return found
 
-    async def _change(self, call: Call) -> Sent:
+    async def _change(self, call: UnroutedCall) -> Sent:
         field = call.request.DESCRIPTOR.fields[0].name
         change = getattr(call.request, field)
         self.shard_directory.trim()
@@ -268,7 +268,7 @@ class OrderRouting(ShardDelivery):
         if reason == SYMBOL_MOVED and not await self.locate(rejection.symbol):
             with suppress(ClientError):  # else it was renamed after the move
                 await self._by_symbol(
-                    rejection.symbol, Call(GetInstrumentRequest(symbol=rejection.symbol))
+                    rejection.symbol, UnroutedCall(GetInstrumentRequest(symbol=rejection.symbol))
                 )
                 return None
         tried, again = directory.of_order(change.cl_ord_id), copy.copy(change)
@@ -308,12 +308,12 @@ class OrderRouting(ShardDelivery):
         owner = self.shard_directory.owner(left.symbol)
         ask = orders.GetOrderRequest(cl_ord_id=left.cl_ord_id)
         with suppress(NotFoundError, InvalidRequestError):
-            sent = await self.on(owner, Call(ask))
+            sent = await self.on(owner, UnroutedCall(ask))
             if sent[0].order.entry_time == left.entry_time:
                 return owner, sent
         return name, (orders.GetOrderResponse(order=left), 1)
 
-    async def _get_order(self, call: Call) -> Sent:
+    async def _get_order(self, call: UnroutedCall) -> Sent:
         name, sent = await self.locate_order(call.request)
         order = sent[0].order
         _require_symbol(call.request, order)
@@ -329,9 +329,9 @@ class OrderRouting(ShardDelivery):
         return sent
 
 
-def _on_any_shard(request: orders.GetOrderRequest) -> Call:
+def _on_any_shard(request: orders.GetOrderRequest) -> UnroutedCall:
     """A shard refuses to be asked about another's symbol, but may know an order that has left."""
-    return Call(request).changed(symbol="") if request.symbol else Call(request)
+    return UnroutedCall(request).changed(symbol="") if request.symbol else UnroutedCall(request)
 
 
 def _require_symbol(request: orders.GetOrderRequest, order: Order) -> None:

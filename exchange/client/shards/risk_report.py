@@ -6,11 +6,11 @@ from decimal import Decimal
 from typing import Any
 
 from exchange.client.errors import UnavailableError
-from exchange.client.shards.delivery import Call, Sent, all_of
+from exchange.client.shards.delivery import Sent, UnroutedCall, all_of
 from exchange.client.shards.perpetuals import PAGE_SIZE_DEFAULT
 
 
-async def risk_report(client: Any, call: Call) -> Sent:
+async def risk_report(client: Any, call: UnroutedCall) -> Sent:
     """Give each shard the prices of its own symbols, and rank the pools of all together."""
     request, directory, missing = call.request, client.shard_directory, dict[str, str]()
 

@@ -13,12 +13,12 @@ import grpc
 from exchange.api.v1.options_pb2 import Rules
 from exchange.client.errors import RefusedError
 from exchange.client.shards import perpetuals
-from exchange.client.shards.delivery import Call, Sent
+from exchange.client.shards.delivery import Sent, UnroutedCall
 from exchange.client.shards.fan_out import FanOut
 from exchange.client.shards.orders import OrderRouting
 from exchange.client.shards.risk_report import risk_report
 from exchange.client.transport.caller import Answer, Question
-from exchange.client.transport.retry import Attempts
+from exchange.client.transport.retry import RetryState
 from exchange.model.store.shards import STALE_DIRECTORY
 from exchange.rpc.catalogue import is_declared
 
@@ -33,7 +33,7 @@ class ShardRouting(OrderRouting, FanOut):
         key: str,
         *,
         attempt_s: float = 0.0,
-        attempts: Attempts | None = None,
+        attempts: RetryState | None = None,
     ) -> tuple[Answer, int]:
         if not (self.is_routed and self.shard_directory.shards and is_declared(request)):
             try:
@@ -43,14 +43,14 @@ class ShardRouting(OrderRouting, FanOut):
             except RefusedError as refusal:
                 if refusal.reason != STALE_DIRECTORY or not self.is_routed:
                     raise
-        call = Call(request, key, attempt_s)
+        call = UnroutedCall(request, key, attempt_s)
         if (call.rpc.rules.shard == Rules.OWN_CLUSTER and not self.has_choice) or not (
             self.shard_directory.shards or await self.shards()
         ):
             return await self._on_own_cluster(call)
         return await self.following(lambda: self._dispatch(call))
 
-    async def _dispatch(self, call: Call) -> Sent:
+    async def _dispatch(self, call: UnroutedCall) -> Sent:
         rules = call.rpc.rules
         if rules.router:
             return await ROUTERS[rules.router](self, call)
@@ -59,7 +59,7 @@ class ShardRouting(OrderRouting, FanOut):
         return await _WITHOUT_SYMBOL.get(rules.shard, ShardRouting._at_home)(self, call)
 
 
-Router = Callable[[ShardRouting, Call], Awaitable[Sent]]
+Router = Callable[[ShardRouting, UnroutedCall], Awaitable[Sent]]
 
 ROUTERS: dict[str, Router] = {
     "submit": ShardRouting._submit,

@@ -22,7 +22,7 @@ from exchange.client.errors import (
     RefusedError,
     UnavailableError,
 )
-from exchange.client.shards.arrivals import Arrivals, split_at_arrivals
+from exchange.client.shards.arrivals import MovedOrderBarrier, split_at_arrivals
 from exchange.client.shards.delivery import REDIRECT_S_MAX
 from exchange.client.shards.moved_symbols import without_moves
 from exchange.client.shards.routing import ShardRouting
@@ -40,7 +40,7 @@ Open = Callable[[Any, int, Sequence[str]], Any]
 Read = Callable[[Any, Sequence[str], int], AsyncGenerator[Any, None]]
 
 
-class Positioned:
+class MergedMessage:
     """One shard's stream message, with `seq` replaced by the position of the merged stream."""
 
     def __init__(self, message: Any, seq: int) -> None:
@@ -82,7 +82,7 @@ async def routed_messages(
             view = client.via(client.shard_directory.owner(symbols[0]))
             source = read(view, symbols, start_seq)
         else:
-            source = _Merge(client, read, symbols, is_history=is_history).run(start_seq)
+            source = _StreamMerger(client, read, symbols, is_history=is_history).run(start_seq)
         has_begun = False
         try:
             async with aclosing(source):
@@ -112,7 +112,7 @@ async def _from(
             yield message
 
 
-class _Merge:
+class _StreamMerger:
     """Merges several shards' streams, and continues while some shards are down."""
 
     def __init__(
@@ -126,7 +126,7 @@ class _Merge:
         self._queue: asyncio.Queue[tuple[str, Any]] = asyncio.Queue(len(self._symbols))
         self._down: set[str] = set()
         self._queued = dict.fromkeys(self._symbols, 0)
-        self._arrivals = Arrivals(self._symbols, self._queued.__getitem__, self._present)
+        self._arrivals = MovedOrderBarrier(self._symbols, self._queued.__getitem__, self._present)
 
     async def run(self, start_seq: int) -> AsyncGenerator[Any, None]:
         positions = self._unpack(start_seq)
@@ -145,7 +145,7 @@ class _Merge:
                 name, message = first.pop(0) if first else await self._next()
                 positions[name] = message.seq + 1
                 packed = self._pack(positions)
-                yield Positioned(message, packed - 1) if self._is_history else message
+                yield MergedMessage(message, packed - 1) if self._is_history else message
         except HistoryDivergedError as error:
             if error.first_seq:
                 resume = {**positions, error.shard: error.fork_seq + 1}

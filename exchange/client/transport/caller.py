@@ -21,9 +21,10 @@ from exchange.api.v1.order_service_pb2 import (
     SubmitOrderRequest,
 )
 from exchange.client.channel.call_lane import CallLane, fits_lane
-from exchange.client.channel.gateway_link import Dialer
+from exchange.client.channel.gateway_link import GatewayLinkDialer
 from exchange.client.channel.order_channel import LaneKey, OrderChannel, lane_key
 from exchange.client.errors import Fault, read_fault
+from exchange.client.transport.connection_diagnosis import why_unreached
 from exchange.client.transport.endpoints import (
     MARKET_DATA_SERVICE,
     ORDER_SERVICE,
@@ -32,17 +33,16 @@ from exchange.client.transport.endpoints import (
     parse_endpoints,
 )
 from exchange.client.transport.leader_watch import Listener
-from exchange.client.transport.retry import Attempts
+from exchange.client.transport.retry import RetryState
 from exchange.client.transport.route import (
     REPLACED,
     SILENT,
-    Line,
+    ClusterRoute,
     NeverConnects,
-    Route,
+    NodeConnection,
     is_cancelled,
 )
 from exchange.client.transport.shard_directory import ShardDirectory
-from exchange.client.transport.unreached import why_unreached
 from exchange.client.units_warning import UnitsCheck
 from exchange.model.market.instrument import NAME_PATTERN
 from exchange.model.notation.price_scale import PRICE_SCALES_KEY, PriceScale
@@ -154,11 +154,13 @@ class Caller:
         service = MARKET_DATA_SERVICE if followers else ORDER_SERVICE
         # The channels belong to the event loop that runs now.
         self._health_service = service if serving_only else ""
-        route = self._root = Route(
+        route = self._root = ClusterRoute(
             self.endpoints, tls, self._health_service, keeps_inside=keeps_inside
         )
         self._has_tls = tls is not None
-        self.dialer = Dialer(tls.root_certificates if tls else None, has_tls=self._has_tls)
+        self.dialer = GatewayLinkDialer(
+            tls.root_certificates if tls else None, has_tls=self._has_tls
+        )
         if tls:
             self.dialer.roots = lambda: tls.current().root_certificates
         self.uses_link = False  # set by the services of a venue
@@ -173,7 +175,7 @@ class Caller:
     def _set_units(self, units: UnitsName | None) -> None:
         self._units_check = UnitsCheck(is_on=units is None)
 
-    def _use(self, route: Route) -> None:
+    def _use(self, route: ClusterRoute) -> None:
         self._route = route
         self._orders: OrderServiceAsyncStub = route.stub("OrderService")
         self._market_data: MarketDataServiceAsyncStub = route.stub("MarketDataService")
@@ -247,7 +249,7 @@ class Caller:
         return view.view()
 
     @property
-    def line(self) -> Line:
+    def line(self) -> NodeConnection:
         """The current connection. Pass it to `failed` if a call on it fails."""
         return self._route.current
 
@@ -269,7 +271,7 @@ class Caller:
         """Use renewed `TlsFiles` from the next call on, and not only after a failure."""
         self._route.renew()
 
-    def failed(self, fault: Fault, line: Line) -> None:
+    def failed(self, fault: Fault, line: NodeConnection) -> None:
         """Report a failed call on `line`, so that the next attempt may use another node."""
         self._route.on_fault(fault, line)
 
@@ -277,11 +279,11 @@ class Caller:
         """Leave a silent primary as soon as it is replaced. Streams and sessions turn this on."""
         self._route.watch_leader(listener)
 
-    def why_cancelled(self, line: Line) -> Fault:
+    def why_cancelled(self, line: NodeConnection) -> Fault:
         """Why a call on `line` was cancelled by another task: REPLACED or CLIENT_CLOSED."""
         return REPLACED if line.was_replaced else CLIENT_CLOSED
 
-    async def open_channel(self, line: Line) -> tuple[OrderChannel, LaneKey] | None:
+    async def open_channel(self, line: NodeConnection) -> tuple[OrderChannel, LaneKey] | None:
         """The open order channel of a line; None if this caller cannot have one there.
 
         Raises as a gRPC call does.
@@ -300,7 +302,7 @@ class Caller:
             return None
         raise channel.ending.error or asyncio.CancelledError
 
-    def _start_channel(self, line: Line, key: LaneKey) -> OrderChannel:
+    def _start_channel(self, line: NodeConnection, key: LaneKey) -> OrderChannel:
         self.watch_leader()
         on_silent = partial(self.failed, SILENT, line) if self.has_choice else None
         return line.open_order_channel(
@@ -345,7 +347,7 @@ class Caller:
         key: str,
         *,
         attempt_s: float = 0.0,
-        attempts: Attempts | None = None,
+        attempts: RetryState | None = None,
     ) -> tuple[Answer, int]:
         """Send a command with retries; return the response and the number of attempts.
 
@@ -362,7 +364,7 @@ class Caller:
             ClientError: see errors.py.
         """
         loop = asyncio.get_running_loop()
-        attempts = attempts or Attempts(key, loop.time() + self.timeout_s, self._chance)
+        attempts = attempts or RetryState(key, loop.time() + self.timeout_s, self._chance)
         attempt_s = attempt_s or self._attempt_s
         turns = self._cancel_turns if type(request) in _CANCELS else self._turns
         while True:
@@ -401,7 +403,7 @@ class Caller:
             await asyncio.sleep(attempts.wait_s(fault, loop.time()))
 
     async def _take_turn(
-        self, turns: asyncio.Semaphore, attempts: Attempts, attempt_s: float
+        self, turns: asyncio.Semaphore, attempts: RetryState, attempt_s: float
     ) -> None:
         # Reserve time for the response, or a late first attempt would have an unknown outcome.
         spare_s = 0.0 if attempts.sent else min(attempt_s, self.timeout_s / 2)
@@ -414,7 +416,7 @@ class Caller:
             turns.release()
             raise attempts.give_up(CLIENT_CLOSED)
 
-    async def connected(self, attempts: Attempts) -> None:
+    async def connected(self, attempts: RetryState) -> None:
         """Wait for a connection; raise ClientError at the deadline of `attempts`."""
         if not self._is_open:
             if attempts.sent:

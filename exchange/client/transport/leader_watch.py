@@ -43,7 +43,7 @@ class Takeover(NamedTuple):
 
 Listener = Callable[[Takeover], None]
 _Key = tuple[asyncio.AbstractEventLoop, tuple[str, ...], Tls | None]
-_WATCHES: WeakValueDictionary[_Key, _Watch] = WeakValueDictionary()
+_WATCHES: WeakValueDictionary[_Key, _LeaderWatch] = WeakValueDictionary()
 
 
 def watch_leader(
@@ -54,7 +54,7 @@ def watch_leader(
     Returns an unsubscribe function, which in turn returns the cancelled tasks to await.
     """
     key = asyncio.get_running_loop(), endpoints, tls
-    watch = _WATCHES[key] = _WATCHES.get(key) or _Watch(endpoints, tls)
+    watch = _WATCHES[key] = _WATCHES.get(key) or _LeaderWatch(endpoints, tls)
     watch.listeners.append(listener)
 
     def stop() -> list[asyncio.Task[None]]:
@@ -67,7 +67,7 @@ def watch_leader(
     return stop
 
 
-class _Watch:
+class _LeaderWatch:
     """Follows the health of a cluster's nodes, to detect that its primary was replaced."""
 
     def __init__(self, endpoints: tuple[str, ...], tls: Tls | None) -> None:

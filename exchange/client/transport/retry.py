@@ -73,7 +73,7 @@ def is_ambiguous(fault: Fault) -> bool:
     return fault.code in AMBIGUOUS_CODES or transport
 
 
-class Attempts:
+class RetryState:
     """The retry state of one client call: its deadline, back-off and last error.
 
     Args:

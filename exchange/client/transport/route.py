@@ -26,7 +26,7 @@ import grpc
 
 from exchange.api.v1.order_service_pb2 import OrderChannelResponse
 from exchange.cancellation import cancel_until_done
-from exchange.client.channel.gateway_link import Dialer
+from exchange.client.channel.gateway_link import GatewayLinkDialer
 from exchange.client.channel.order_channel import (
     ORDER_CHANNEL,
     Metadata,
@@ -35,6 +35,13 @@ from exchange.client.channel.order_channel import (
     rpc_error,
 )
 from exchange.client.errors import Fault, UnavailableError
+from exchange.client.transport.connection_diagnosis import (
+    CLOSED,
+    OTHER_NAME,
+    UNHEALTHY,
+    tls_fault,
+    what_it_wants,
+)
 from exchange.client.transport.endpoints import (
     Tls,
     addresses_of,
@@ -46,13 +53,6 @@ from exchange.client.transport.endpoints import (
 )
 from exchange.client.transport.leader_watch import Listener, Takeover, watch_leader
 from exchange.client.transport.server_names import first_to_connect, one_per_host
-from exchange.client.transport.unreached import (
-    CLOSED,
-    OTHER_NAME,
-    UNHEALTHY,
-    tls_fault,
-    what_it_wants,
-)
 from exchange.rpc.catalogue import stub_class
 
 NOT_LEADER, NO_LEASE = "NOT_LEADER", "NO_LEASE"
@@ -81,7 +81,7 @@ class NeverConnects(Exception):
     """A permanent connection failure, such as a TLS mismatch; the message gives the cause."""
 
 
-class Line:
+class NodeConnection:
     """A client's gRPC connection: the channel, its stubs, and the calls that run on it.
 
     Attributes:
@@ -115,7 +115,10 @@ class Line:
         return self._stubs[name]
 
     def open_order_channel(
-        self, metadata: Metadata, on_silent: Callable[[], None] | None, dialer: Dialer | None = None
+        self,
+        metadata: Metadata,
+        on_silent: Callable[[], None] | None,
+        dialer: GatewayLinkDialer | None = None,
     ) -> OrderChannel:
         """Start an order channel."""
         method: Any = self.channel.stream_stream(
@@ -174,7 +177,7 @@ class Line:
             self._closing = loop.create_task(self.channel.close(), name="close-channel")
 
 
-class Route:
+class ClusterRoute:
     """Keeps a client's connections to a cluster, and selects the one to the current primary.
 
     Use it from one event loop.
@@ -200,7 +203,9 @@ class Route:
         self._tls = tls
         self._health_service = health_service if len(endpoints) > 1 else ""
         self._direct_to = ""
-        self._lines: WeakSet[Line] = WeakSet()  # a retired line lives as long as its calls
+        self._lines: WeakSet[NodeConnection] = (
+            WeakSet()
+        )  # a retired line lives as long as its calls
         self._stop_watching: Callable[[], list[asyncio.Task[None]]] | None = None
         self._listeners: list[Listener] = []
         self._target = target_of(endpoints)
@@ -209,16 +214,18 @@ class Route:
         self._name = endpoints[0]
         self._naming: asyncio.Task[None] | None = None
         self._credentials = tls and tls.current()
-        self._others: dict[tuple[str, ...], Route] = {}
+        self._others: dict[tuple[str, ...], ClusterRoute] = {}
         self.current = self._home()
 
-    def to(self, endpoints: tuple[str, ...], health_service: str = "") -> Route:
+    def to(self, endpoints: tuple[str, ...], health_service: str = "") -> ClusterRoute:
         """A route to other servers with the same TLS settings. It closes with this one."""
         if self._keeps_inside and (outside := first_outside(endpoints)):
             raise ValueError(f"{outside} is another machine; a token is sent there only with TLS")
         key = (health_service, *endpoints)
         if key not in self._others:
-            route = Route(endpoints, self._tls, health_service, keeps_inside=self._keeps_inside)
+            route = ClusterRoute(
+                endpoints, self._tls, health_service, keeps_inside=self._keeps_inside
+            )
             self._others[key] = route
         return self._others[key]
 
@@ -229,7 +236,7 @@ class Route:
 
     def stub(self, name: str | type) -> Any:
         """Return a stub that sends each call over the connection current at that time."""
-        return cast("Any", _Following(self, name))
+        return cast("Any", _RoutedStub(self, name))
 
     def watch_leader(self, listener: Listener | None = None) -> None:
         """From now on, leave a silent primary as soon as it is replaced, and tell `listener`."""
@@ -253,7 +260,7 @@ class Route:
             self._go(self._home())
         return before != self._credentials
 
-    def on_fault(self, fault: Fault, line: Line) -> None:
+    def on_fault(self, fault: Fault, line: NodeConnection) -> None:
         """Switch connections if `fault` calls for it; faults on retired lines are ignored."""
         if line is not self.current or self.renew():
             return
@@ -298,7 +305,7 @@ class Route:
                 if line is self.current:
                     return
 
-    async def _connected(self, line: Line) -> None:
+    async def _connected(self, line: NodeConnection) -> None:
         looks, began = 0, time.monotonic()
         while line is self.current and not self.renew():
             state = line.channel.get_state(try_to_connect=True)
@@ -327,7 +334,7 @@ class Route:
                 self._go(self._home())
         await asyncio.sleep(RESOLVE_S)
 
-    async def _find_name(self, line: Line) -> None:
+    async def _find_name(self, line: NodeConnection) -> None:
         names = sorted(self._names, key=self._name.__ne__)
         name = await first_to_connect(names, line.open)
         is_ready = self.current.channel.get_state() is grpc.ChannelConnectivity.READY
@@ -387,19 +394,19 @@ class Route:
     def _is_silent(self, fault: Fault) -> bool:
         return self.has_choice and not fault.is_of_exchange and fault.reason in SILENT_REASONS
 
-    def _go(self, line: Line) -> None:
+    def _go(self, line: NodeConnection) -> None:
         left, self.current = self.current, line
         left.leave()
 
-    def _home(self) -> Line:
+    def _home(self) -> NodeConnection:
         self._direct_to = ""
         return self._open(self._endpoints, self._health_service, is_direct=False)
 
-    def _direct(self, endpoint: str) -> Line:
+    def _direct(self, endpoint: str) -> NodeConnection:
         self._direct_to = endpoint
         return self._open(parse_endpoints(endpoint), "", is_direct=True)
 
-    def _open(self, endpoints: Sequence[str], service: str, *, is_direct: bool) -> Line:
+    def _open(self, endpoints: Sequence[str], service: str, *, is_direct: bool) -> NodeConnection:
         named = endpoints[0] if is_direct else self._name
         connect = partial(
             open_channel,
@@ -410,7 +417,7 @@ class Route:
             authority_of=[named] if len(endpoints) > 1 else (),
         )
         host = named.rpartition(":")[0].strip("[]")
-        line = Line(connect, is_direct=is_direct, host=host, cluster=self._endpoints)
+        line = NodeConnection(connect, is_direct=is_direct, host=host, cluster=self._endpoints)
         self._lines.add(line)
         return line
 
@@ -434,21 +441,21 @@ async def _ask(channel: grpc.aio.Channel, *, waits: bool) -> str:
     return ""
 
 
-class _Following:
+class _RoutedStub:
     """A gRPC stub proxy that forwards each method to the client's current connection."""
 
-    def __init__(self, route: Route, name: str | type) -> None:
+    def __init__(self, route: ClusterRoute, name: str | type) -> None:
         self._route = route
         self._name = name
 
     def __getattr__(self, method: str) -> Any:
-        return _Method(self._route, self._name, method)
+        return _RoutedMethod(self._route, self._name, method)
 
 
-class _Method(NamedTuple):
+class _RoutedMethod(NamedTuple):
     """An RPC bound to a cluster's route. Its names let a client send it to another shard."""
 
-    route: Route
+    route: ClusterRoute
     stub: str | type
     name: str
 

@@ -17,7 +17,7 @@ import grpc
 from exchange.cancellation import cancel_until_done
 from exchange.client.errors import Fault, UnavailableError, read_fault
 from exchange.client.transport.caller import CLIENT_CLOSED, Caller
-from exchange.client.transport.retry import Attempts
+from exchange.client.transport.retry import RetryState
 from exchange.client.transport.route import is_cancelled
 
 SILENCE_S = 15.0
@@ -29,7 +29,7 @@ class CallEndedError(Exception):
     """The stream was cancelled locally by a task other than its reader."""
 
 
-class Told(Protocol):
+class SequencedMessage(Protocol):
     """A stream message that carries a sequence number, from which the stream can resume."""
 
     @property
@@ -37,7 +37,7 @@ class Told(Protocol):
         """The stream is complete up to and including this sequence number."""
 
 
-class Beating(Told, Protocol):
+class HeartbeatMessage(SequencedMessage, Protocol):
     """A stream message that may be a heartbeat."""
 
     @property
@@ -45,8 +45,8 @@ class Beating(Told, Protocol):
         """Whether the message is only a heartbeat."""
 
 
-Message = TypeVar("Message", bound=Told)
-News = TypeVar("News", bound=Beating)
+Message = TypeVar("Message", bound=SequencedMessage)
+News = TypeVar("News", bound=HeartbeatMessage)
 Item = TypeVar("Item")
 Response = TypeVar("Response")
 Call = grpc.aio.UnaryStreamCall[Any, Response]
@@ -72,7 +72,7 @@ async def messages_of(
     loop = asyncio.get_running_loop()
     chance = random.Random()
     next_seq = start_seq
-    attempts = Attempts("", loop.time() + caller.timeout_s, chance)
+    attempts = RetryState("", loop.time() + caller.timeout_s, chance)
     caller.watch_leader()
     while True:
         await caller.connected(attempts)
@@ -104,7 +104,7 @@ async def messages_of(
             call.cancel()
         caller.failed(fault, line)
         if lives:  # the reconnect timeout starts when a working stream is lost
-            attempts = Attempts("", loop.time() + caller.timeout_s, chance)
+            attempts = RetryState("", loop.time() + caller.timeout_s, chance)
         if fault.reason == SEQ_NOT_AVAILABLE and _is_behind(fault, next_seq, start_seq):
             fault = Fault("UNAVAILABLE", "NODE_IS_BEHIND", "the node has not got there yet")
         if fault.reason != SLOW_READER:  # a slow reader was cut, and may resume at once

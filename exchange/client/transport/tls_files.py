@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from exchange.client.transport.endpoints import Tls
 
 if TYPE_CHECKING:
-    from exchange.rpc.access.client_certificate import ClientCertificate
+    from exchange.rpc.access.tls.client_certificate import ClientCertificate
 
 File = str | os.PathLike[str]
 
@@ -26,7 +26,7 @@ class TlsFiles(Tls):
     def __init__(
         self, ca_file: File = "", key_file: File = "", certificate_file: File = "", prefix: str = ""
     ) -> None:
-        from exchange.rpc.access import client_certificate  # noqa: PLC0415 - slow to load
+        from exchange.rpc.access.tls import client_certificate  # noqa: PLC0415 - slow to load
 
         ca, key, certificate = (os.fspath(one) for one in (ca_file, key_file, certificate_file))
         files = client_certificate.ClientCertificate(ca, key, certificate, prefix)

@@ -36,7 +36,7 @@ from exchange.model.money.transfer import LEGS_MAX, OBLIGATIONS_MAX
 from exchange.model.notation.currencies import MINOR_DECIMALS
 from exchange.model.orders import identity
 from exchange.model.orders.retirement import DEFAULT_WINDOW, HORIZON_S_MAX, RECENT_MAX
-from exchange.model.orders.term_table import MORE_FLAGS, TERMS, Unit
+from exchange.model.orders.term_table import MORE_FLAGS, TERMS, TermUnit
 from exchange.model.orders.trade_record import DARK_TRADE, FEE_IN_BASE, FIRST_OF_BUY, FIRST_OF_SELL
 from exchange.model.store import shard_transfer
 from exchange.model.store.namespaces import (
@@ -92,7 +92,7 @@ _ENUMS: tuple[type[enum.IntEnum | enum.IntFlag], ...] = (
     enums.OrdStatus,
     enums.StpMode,
     enums.OrderFlag,
-    *dict.fromkeys(term.choices for term in TERMS if term.unit is Unit.CHOICE),
+    *dict.fromkeys(term.choices for term in TERMS if term.unit is TermUnit.CHOICE),
     enums.Phase,
     enums.AssetClass,
     enums.InstrumentStatus,
@@ -232,7 +232,7 @@ def generate() -> str:
     done: dict[str, None] = {}
     for layout in _layouts():
         _record(layout, parts, done)
-    ids = ", ".join(f"&OrderTerms::{term.name}" for term in TERMS if term.unit is Unit.ID)
+    ids = ", ".join(f"&OrderTerms::{term.name}" for term in TERMS if term.unit is TermUnit.ID)
     parts.append(f"inline constexpr std::string_view OrderTerms::*kIdTerms[] = {{{ids}}};")
     for kind, layout in sorted(EVENTS.items()):
         name = layout.record.__name__

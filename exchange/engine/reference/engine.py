@@ -88,16 +88,18 @@ from exchange.engine.reference.perpetuals.margin_requests import MARGIN_REQUEST_
 from exchange.engine.reference.perpetuals.views import fund_covers, perpetual, perpetual_account
 from exchange.engine.reference.retirement.commands import WINDOW_RULES, recall_order, recall_trade
 from exchange.engine.reference.retirement.retire import after_entry, before_entry, usage
-from exchange.engine.reference.risk.account_limits.limits import LIMIT_RULES
-from exchange.engine.reference.risk.account_limits.restrict import RESTRICT_RULES
-from exchange.engine.reference.risk.account_value.stress import stress
+from exchange.engine.reference.risk.account_limits.limit_commands import LIMIT_RULES
+from exchange.engine.reference.risk.account_limits.restricted_list import RESTRICT_RULES
+from exchange.engine.reference.risk.account_value.stress import run_stress_query
 from exchange.engine.reference.risk.kill_switches.killswitch import KILL_SWITCH_RULES
-from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import fit_accounts
-from exchange.engine.reference.risk.kill_switches.runaway import RUNAWAY_RULES
-from exchange.engine.reference.risk.margin_requirements.margin_terms import MARGIN_RULES
+from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import (
+    trim_reduce_only_accounts,
+)
+from exchange.engine.reference.risk.kill_switches.runaway_limits import RUNAWAY_RULES
+from exchange.engine.reference.risk.margin_requirements.terms_and_marks import MARGIN_RULES
 from exchange.engine.reference.risk.prices.lending_price import far_lending_price
 from exchange.engine.reference.risk.prices.price_guard import GUARD_RULES
-from exchange.engine.reference.risk.risk_books import VENUE
+from exchange.engine.reference.risk.risk_state import VENUE_ACCOUNT_ID
 from exchange.engine.reference.shards.export_symbol import EXPORT_RULES
 from exchange.engine.reference.shards.funds import FUNDS_RULES
 from exchange.engine.reference.shards.import_symbol import IMPORT_RULES
@@ -329,7 +331,7 @@ class ReferenceEngine:
         else:
             carry_out(self._state, out, command, origin, _ADMIN_RULES[kind], owner=OPERATORS)
             if kind is not SetMarks:
-                fit_accounts(self._state, out)
+                trim_reduce_only_accounts(self._state, out)
 
     def snapshot(self) -> bytes:
         """The whole state, canonically encoded (`canonical.py`)."""
@@ -538,7 +540,7 @@ class ReferenceEngine:
 
     def stress(self, query: StressQuery) -> StressPage:
         """A page of margin pools and margin accounts, valued at supposed prices."""
-        return stress(self._state, query)
+        return run_stress_query(self._state, query)
 
     def fund_covers(self) -> list[FundCoverView]:
         """What the insurance funds can pay, by active perpetual."""
@@ -550,4 +552,4 @@ class ReferenceEngine:
 
     def venue_cash(self) -> list[tuple[str, int]]:
         """What the venue got in fees, by currency, cash units."""
-        return sorted(self._state.risk.cash.get(VENUE, {}).items())
+        return sorted(self._state.risk.cash.get(VENUE_ACCOUNT_ID, {}).items())

@@ -37,7 +37,7 @@ from exchange.engine.reference.orders.order_names import OrderNames
 from exchange.engine.reference.orders.quote_book import QuoteBook
 from exchange.engine.reference.perpetuals.books import Backstop, Contract, PerpetualBooks
 from exchange.engine.reference.retirement.retired_ids import RetiredIds
-from exchange.engine.reference.risk.risk_books import RiskBooks
+from exchange.engine.reference.risk.risk_state import RiskState
 from exchange.engine.retirement_views import RetiredId
 from exchange.errors import InvariantViolation
 from exchange.model.command import NewOrder
@@ -315,7 +315,7 @@ class State:
         self.carried_ns = 0  # when the last day was due to end, while its ids are carried over
         self.timers = Timers()
         self.positions: dict[int, dict[int, int]] = {}
-        self.risk = RiskBooks()
+        self.risk = RiskState()
         self.perpetuals = PerpetualBooks()
         self.withdrawal_holds: dict[tuple[int, str], int] = {}
         self.changed_seqs: dict[int, int] = {}  # by instrument, 0 = all: its last change (R12.2)
@@ -548,7 +548,9 @@ class State:
         """Make two live orders an OCO (R3.3)."""
         order.linked_id, other.linked_id = other.order_id, order.order_id
         self.note_pair(order)
-        if order.account_id in self.risk.reducing:  # a pair counts as reduce-only only if both are
+        if (
+            order.account_id in self.risk.reduce_only_accounts
+        ):  # a pair counts as reduce-only only if both are
             self.moved.add((order.account_id, order.instrument_id))
         self.reserve(order)
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.index.index_keys import MOVES, accounts_of
-from exchange.feeds.readers.read_scheduler import Turns
+from exchange.feeds.readers.read_scheduler import ReadScheduler
 from exchange.feeds.readers.subscription import HistoryGone
 from exchange.model.batches.event_scan import newest_first
 from exchange.model.event import Event
@@ -25,7 +25,7 @@ SCANS = 16
 short page soon, instead of a full one late."""
 
 
-class Moved(NamedTuple):
+class AccountMovement(NamedTuple):
     """An event that changed an account's balances, with its position and time in the log."""
 
     seq: int
@@ -37,20 +37,20 @@ class Moved(NamedTuple):
 class AccountHistory:
     """Pages through the events that changed an account's balances. Event loop thread only."""
 
-    def __init__(self, history: History[Any], turns: Turns) -> None:
+    def __init__(self, history: EventIndex[Any], turns: ReadScheduler) -> None:
         self._history = history
         self._scheduler = turns
 
     async def newest(
         self, account: Account, limit: int, before_seq: int = 0
-    ) -> tuple[list[Moved], int]:
+    ) -> tuple[list[AccountMovement], int]:
         """At most `limit` events with a seq below `before_seq` (0 = all), newest first.
 
         The second value is the `before_seq` of the next page, or 0 if there is none.
         """
         history = self._history
         before = before_seq or history.last_seq + 1
-        events: list[Moved] = []
+        events: list[AccountMovement] = []
         for _ in range(SCANS):
             batch_starts = self._batches_before(account, before)
             for first_seq in batch_starts:
@@ -77,7 +77,7 @@ class AccountHistory:
 
     def _events_in_batch(
         self, first_seq: int, account_id: int, before_seq: int, limit: int
-    ) -> Iterator[Moved | None]:
+    ) -> Iterator[AccountMovement | None]:
         """The newest events of one batch that changed the account.
 
         Each other event yields None, so that the read scheduler can pause there.
@@ -88,7 +88,7 @@ class AccountHistory:
             if seq >= before_seq or account_id not in accounts_of(event):
                 yield None
                 continue
-            yield Moved(seq, head.log_index, head.ts_ns, event)
+            yield AccountMovement(seq, head.log_index, head.ts_ns, event)
             limit -= 1
             if not limit:
                 return

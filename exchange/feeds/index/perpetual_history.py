@@ -10,9 +10,9 @@ from typing import Any, NamedTuple
 
 from exchange.errors import ClientFault
 from exchange.feeds.index import perpetual_keys as keys
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.index.perpetual_keys import FundingRow, Income, numbers_of
-from exchange.feeds.readers.read_scheduler import Turns
+from exchange.feeds.readers.read_scheduler import ReadScheduler
 from exchange.model.units import TIMESTAMP_MAX_NS
 
 KEYS_AT_ONCE = 128
@@ -20,7 +20,7 @@ KEYS_A_PAGE = 5000
 """The most of an account's rows that one page looks at; a filter may leave fewer."""
 
 
-class Span(NamedTuple):
+class PeriodQuery(NamedTuple):
     """A request for one page of a period's funding rates or income. Both ends are included.
 
     `after` is the last key of the page before.
@@ -39,12 +39,12 @@ class PerpetualHistory:
     Each method returns rows, and the `after` of the next page or 0. Event loop thread only.
     """
 
-    def __init__(self, history: History[Any], turns: Turns) -> None:
+    def __init__(self, history: EventIndex[Any], turns: ReadScheduler) -> None:
         self._history = history
         self._scheduler = turns
 
     async def funding_rates(
-        self, instrument_id: int, span: Span
+        self, instrument_id: int, span: PeriodQuery
     ) -> tuple[list[tuple[int, FundingRow]], int]:
         """The fundings of a perpetual, each with its time."""
         first_ns = span.end_ns if span.newest_first else span.start_ns
@@ -61,7 +61,7 @@ class PerpetualHistory:
         return rows, after
 
     async def income(
-        self, account_id: int, instrument_id: int, kind: int, span: Span
+        self, account_id: int, instrument_id: int, kind: int, span: PeriodQuery
     ) -> tuple[list[tuple[int, Income]], int]:
         """An account's income, each row with its seq; a filter of 0 lets all through."""
         after = 0
@@ -92,7 +92,7 @@ class PerpetualHistory:
         self._refuse_gap(instrument_id, span, after)
         return rows, after
 
-    def _first(self, letter: bytes, account_id: int, span: Span) -> int:
+    def _first(self, letter: bytes, account_id: int, span: PeriodQuery) -> int:
         """The seq at which the period begins, in the direction of the list."""
 
         def time_from(seq: int) -> int:
@@ -110,7 +110,7 @@ class PerpetualHistory:
         return bisect_left(seqs, span.end_ns + 1, key=time_from) - 1
 
     def _walk(
-        self, letter: bytes, owner: int, number: int, span: Span
+        self, letter: bytes, owner: int, number: int, span: PeriodQuery
     ) -> Iterator[tuple[int, bytes]]:
         """The numbers and values of one kind and owner, from `number` or the next page on."""
         step = -1 if span.newest_first else 1
@@ -127,7 +127,7 @@ class PerpetualHistory:
             last_number, _ = rows[-1]
             number = last_number + step
 
-    def _refuse_gap(self, instrument_id: int, span: Span, after: int) -> None:
+    def _refuse_gap(self, instrument_id: int, span: PeriodQuery, after: int) -> None:
         """Refuse a page whose period reaches into pruned events.
 
         This is checked after reading, since events may be pruned meanwhile.

@@ -11,9 +11,9 @@ from contextlib import suppress
 from typing import Any
 
 from exchange.engine.port import OrderView
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.index.index_keys import retired_trades
-from exchange.feeds.readers.read_scheduler import Turns
+from exchange.feeds.readers.read_scheduler import ReadScheduler
 from exchange.feeds.readers.subscription import HistoryGone
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of, newest_first
@@ -30,14 +30,14 @@ _REJECTED = kinds_of(Rejected)
 _KEYS_AT_ONCE = 128
 
 
-class RetiredWork:
+class RetiredLookup:
     """Looks up finished orders and trades that have left the engine, in the event index.
 
     It reads in slices that do not delay order entry. Its generators yield None wherever the read
     scheduler may pause.
     """
 
-    def __init__(self, history: History[Any], turns: Turns) -> None:
+    def __init__(self, history: EventIndex[Any], turns: ReadScheduler) -> None:
         self._history = history
         self._scheduler = turns
 

@@ -33,7 +33,7 @@ def page_from(batches: list[EventBatch], seq: int, max_bytes: int) -> list[Event
     return page
 
 
-class Unwritten:
+class UnwrittenBatches:
     """The event batches that wait to be written to the event index, searchable like the index.
 
     Args:

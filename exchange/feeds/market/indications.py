@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from exchange.engine.port import Engine
-from exchange.feeds.readers.subscription import EVERY, LiveQueue, Readers
+from exchange.feeds.readers.subscription import EVERY, LiveQueue, Subscribers
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.market.dark import DarkCrossed, DarkIndication
@@ -19,7 +19,7 @@ QUEUE_BOUND = 4_096
 """How many events a subscriber may fall behind before it is disconnected."""
 
 
-class DarkNews(NamedTuple):
+class DarkBookEvent(NamedTuple):
     """An indication of interest or a dark cross, with its sequence number and time."""
 
     seq: int
@@ -37,12 +37,12 @@ class IndicationSubscription:
         self.instrument_id = instrument_id
         self.standing = feed.standing(instrument_id)
         self._feed = feed
-        self._live = LiveQueue[DarkNews](QUEUE_BOUND)
+        self._live = LiveQueue[DarkBookEvent](QUEUE_BOUND)
 
-    def put(self, news: DarkNews) -> None:
+    def put(self, news: DarkBookEvent) -> None:
         self._live.put(news, news.seq)
 
-    async def live(self) -> list[DarkNews]:
+    async def live(self) -> list[DarkBookEvent]:
         """Wait for events. Returns [] once closed; raises SlowReader after an overflow."""
         return await self._live.get()
 
@@ -56,7 +56,7 @@ class IndicationFeed:
 
     def __init__(self) -> None:
         self._standing: dict[tuple[int, int], DarkIndication] = {}
-        self._readers = Readers[IndicationSubscription]()
+        self._readers = Subscribers[IndicationSubscription]()
 
     def load(self, engine: Engine) -> None:
         """Copy the engine's active indications. Called once, at start."""
@@ -76,7 +76,7 @@ class IndicationFeed:
                     self._standing.pop(key, None)
             elif type(event) is not DarkCrossed:
                 continue
-            news = DarkNews(seq, batch.head.ts_ns, event)
+            news = DarkBookEvent(seq, batch.head.ts_ns, event)
             for followed_id in (EVERY, event.instrument_id):
                 for reader in self._readers.of(followed_id):
                     reader.put(news)

@@ -15,7 +15,7 @@ Marks = Callable[[int], Decimal]
 """The displayed price of an instrument id."""
 
 
-class Index(msgspec.Struct, frozen=True):
+class IndexDefinition(msgspec.Struct, frozen=True):
     """The definition of a market index, as stored in a replicated record.
 
     Attributes:
@@ -39,12 +39,12 @@ class Index(msgspec.Struct, frozen=True):
         total = sum(marks(instrument_id) * count for instrument_id, count in self.shares.items())
         return total / self.divisor
 
-    def rebased(self, marks: Marks, value: Decimal) -> Index:
+    def rebased(self, marks: Marks, value: Decimal) -> IndexDefinition:
         """A copy whose divisor gives `value` at these prices."""
         undivided = replace(self, divisor=Decimal(1)).value(marks)
         return replace(self, divisor=undivided / value)
 
-    def after(self, action: Adjustment, marks: Marks) -> Index:
+    def after(self, action: Adjustment, marks: Marks) -> IndexDefinition:
         """The definition after a corporate action, given the prices before it."""
         adjusted_id = action.instrument_id
         shares = dict(self.shares)

@@ -15,8 +15,8 @@ from functools import cached_property
 from typing import NamedTuple
 
 from exchange.engine.port import DepthView, Engine, LevelView
-from exchange.feeds.readers.cadence import Cadence
-from exchange.feeds.readers.subscription import Readers
+from exchange.feeds.readers.cadence import PublishThrottle
+from exchange.feeds.readers.subscription import Subscribers
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.batches.level_notes import ChangedLevel, level_notes
@@ -162,12 +162,12 @@ class OrderBooks:
     Without a `cadence`, every batch is published at once.
     """
 
-    def __init__(self, cadence: Cadence | None = None) -> None:
+    def __init__(self, cadence: PublishThrottle | None = None) -> None:
         self._cadence = cadence
         self._unpublished: dict[int, _ChangedLevels] = {}
         self._unpublished_from = 0
         self._books: defaultdict[int, _Book] = defaultdict(_Book)
-        self._readers = Readers[BookSubscription]()
+        self._readers = Subscribers[BookSubscription]()
         self._deferred = level_notes()
 
     def load(self, engine: Engine) -> None:

@@ -26,7 +26,7 @@ _PARKED = 4
 _SUSPENDED = 8
 
 
-class Action(IntEnum):
+class BookAction(IntEnum):
     """The kind of a level 3 book change. The last three touch no displayed order."""
 
     ADD = 1

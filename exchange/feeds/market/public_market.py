@@ -13,7 +13,7 @@ from exchange.feeds.market.order_queues import OrderQueues, saved_queues
 from exchange.feeds.market.reopening_calls import ReopeningCalls
 from exchange.feeds.market.status_feed import StatusFeed
 from exchange.feeds.market.trading_states import TradingState, TradingStates
-from exchange.feeds.readers.cadence import Cadence
+from exchange.feeds.readers.cadence import PublishThrottle
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.batches.batch import EventBatch, having
 from exchange.model.batches.event_scan import NATIVE_SCAN, kinds_of
@@ -110,7 +110,7 @@ class PublicMarket:
     def __init__(
         self,
         image: MarketImage,
-        cadence: Cadence | None = None,
+        cadence: PublishThrottle | None = None,
         *,
         with_levels: bool = True,
         with_accounts: bool = True,

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from exchange.engine.port import Engine
 from exchange.feeds.market.trading_states import TradingState, TradingStates
-from exchange.feeds.readers.subscription import EVERY, Readers
+from exchange.feeds.readers.subscription import EVERY, Subscribers
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import PhaseChanged
@@ -47,7 +47,7 @@ PublicEvent = (
 _NOTICE_KINDS = kinds_of(*get_args(PublicEvent))
 
 
-class Notice(NamedTuple):
+class MarketNotice(NamedTuple):
     """A public market event, such as a halt or a bust, with its sequence number and time."""
 
     seq: int
@@ -65,7 +65,7 @@ class StatusUpdate(NamedTuple):
     snapshot: bool
     conflated: bool
     states: list[TradingState]
-    notices: list[Notice]
+    notices: list[MarketNotice]
 
 
 class StatusSubscription:
@@ -81,12 +81,12 @@ class StatusSubscription:
         self._wake = asyncio.Event()
         self._wake.set()
         self._states: dict[int, TradingState] = {}
-        self._notices: deque[Notice] = deque()
+        self._notices: deque[MarketNotice] = deque()
         self._conflated = False
         self._needs_snapshot = True
         self._closed = False
 
-    def put(self, states: Iterable[TradingState], notices: Iterable[Notice]) -> None:
+    def put(self, states: Iterable[TradingState], notices: Iterable[MarketNotice]) -> None:
         """Add a batch's changes. A new state replaces an unread state of the same instrument."""
         for state in states:
             self._conflated |= state.instrument_id in self._states
@@ -141,7 +141,7 @@ class StatusFeed:
     def __init__(self) -> None:
         self._states = TradingStates()
         self.calls = self._states.calls
-        self._readers = Readers[StatusSubscription]()
+        self._readers = Subscribers[StatusSubscription]()
 
     def load(self, engine: Engine) -> None:
         """Copy the engine's states. Called once, at start."""
@@ -164,11 +164,11 @@ class StatusFeed:
         if changed or notices:
             self._publish(changed, notices)
 
-    def _notice(self, seq: int, ts_ns: int, event: PublicEvent) -> Notice:
+    def _notice(self, seq: int, ts_ns: int, event: PublicEvent) -> MarketNotice:
         if isinstance(event, BreakerTripped):  # the API reports when the reopening call starts
             start_ns = self.calls.start_ns(event.instrument_id, event.reopen_ts_ns, ts_ns)
             event = replace(event, reopen_ts_ns=start_ns)
-        return Notice(seq, ts_ns, event)
+        return MarketNotice(seq, ts_ns, event)
 
     def of(self, instrument_id: int) -> TradingState:
         """The state of an instrument now."""
@@ -202,7 +202,7 @@ class StatusFeed:
         """Instruments followed, summed over the readers."""
         return self._readers.count
 
-    def _publish(self, states: list[TradingState], notices: list[Notice]) -> None:
+    def _publish(self, states: list[TradingState], notices: list[MarketNotice]) -> None:
         for reader in self._readers.of(EVERY):
             reader.put(states, notices)
         concerned = {state.instrument_id for state in states}

@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Iterator
 from typing import Any, NamedTuple, get_args
 
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.index.index_keys import EXEC_TYPES, Revision
-from exchange.feeds.readers.read_scheduler import Turns
-from exchange.feeds.readers.subscription import HistoryGone, LiveQueue, Readers
+from exchange.feeds.readers.read_scheduler import ReadScheduler
+from exchange.feeds.readers.subscription import HistoryGone, LiveQueue, Subscribers
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of, newest_first
 from exchange.model.batches.excerpt import By, Excerpt, Print, excerpts
@@ -59,8 +59,8 @@ class TradeSubscription:
     def __init__(
         self,
         feed: TradeFeed,
-        history: History[Any],
-        turns: Turns,
+        history: EventIndex[Any],
+        turns: ReadScheduler,
         instrument_id: int,
         start_seq: int,
     ) -> None:
@@ -71,7 +71,7 @@ class TradeSubscription:
         self._live = LiveQueue[Excerpt](QUEUE_BOUND)
         self._live_from = history.last_seq + 1
         self._start_seq = start_seq or self._live_from
-        self.told_seq = self._start_seq - 1
+        self.published_seq = self._start_seq - 1
 
     def put(self, excerpt: Excerpt) -> None:
         """Queue live trades."""
@@ -97,8 +97,8 @@ class TradeSubscription:
                 if batch.head.first_seq >= self._live_from:
                     return
                 yield from excerpts(batch, By.INSTRUMENT, (self.instrument_id,), self._start_seq)
-                self.told_seq = batch.head.last_seq
-                seq = self.told_seq + 1
+                self.published_seq = batch.head.last_seq
+                seq = self.published_seq + 1
                 yield None
 
     async def live(self) -> list[Excerpt]:
@@ -113,10 +113,10 @@ class TradeSubscription:
 class TradeFeed:
     """The public trade tape of all instruments, and its subscribers. Event loop thread only."""
 
-    def __init__(self, history: History[Any], turns: Turns) -> None:
+    def __init__(self, history: EventIndex[Any], turns: ReadScheduler) -> None:
         self._history = history
         self._read_scheduler = turns
-        self._readers = Readers[TradeSubscription]()
+        self._readers = Subscribers[TradeSubscription]()
 
     def on_batch(self, batch: EventBatch) -> None:
         """Publish a batch's trades. Call it after `EventIndex.on_batch`."""

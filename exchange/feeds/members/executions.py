@@ -10,10 +10,10 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.members.source_filter import of_source
-from exchange.feeds.readers.read_scheduler import Turns
-from exchange.feeds.readers.subscription import TAKEN_WEIGHT, LiveQueue, Readers
+from exchange.feeds.readers.read_scheduler import ReadScheduler
+from exchange.feeds.readers.subscription import TAKEN_WEIGHT, LiveQueue, Subscribers
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.excerpt import EXCERPT_EVENTS, By, Excerpt, excerpts
 
@@ -51,8 +51,8 @@ class ExecutionSubscription:
     def __init__(
         self,
         feed: ExecutionFeed,
-        history: History[Any],
-        turns: Turns,
+        history: EventIndex[Any],
+        turns: ReadScheduler,
         owner: tuple[int, int],
         start_seq: int,
         *,
@@ -67,7 +67,7 @@ class ExecutionSubscription:
         self._dequeued: deque[Excerpt | Iterator[Excerpt]] = deque()
         self._live_from = history.last_seq + 1
         self._start_seq = start_seq or self._live_from
-        self.told_seq = self._start_seq - 1
+        self.published_seq = self._start_seq - 1
 
     def put(self, excerpt: Excerpt) -> None:
         """Queue live events."""
@@ -116,8 +116,8 @@ class ExecutionSubscription:
                     return
                 batch = self._history.batch_at(first_seq)
                 yield from self._excerpts_in(batch)
-                self.told_seq = batch.head.last_seq
-                seq = self.told_seq + 1
+                self.published_seq = batch.head.last_seq
+                seq = self.published_seq + 1
                 yield None
             if len(batch_seqs) < PAGE:
                 return
@@ -150,10 +150,10 @@ class ExecutionSubscription:
 class ExecutionFeed:
     """The private feed of all members' execution reports. Event loop thread only."""
 
-    def __init__(self, history: History[Any], turns: Turns) -> None:
+    def __init__(self, history: EventIndex[Any], turns: ReadScheduler) -> None:
         self._history = history
         self._read_scheduler = turns
-        self._readers = {by: Readers[ExecutionSubscription]() for by in (By.MEMBER, By.ACCOUNT)}
+        self._readers = {by: Subscribers[ExecutionSubscription]() for by in (By.MEMBER, By.ACCOUNT)}
         self._subscriptions: dict[ExecutionSubscription, None] = {}
         self._lingering: dict[LiveQueue[Any], None] | None = None
 

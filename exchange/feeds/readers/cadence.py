@@ -19,7 +19,7 @@ BURST_S = 0.02
 """Budget that an idle feed saves up."""
 
 
-class Cadence:
+class PublishThrottle:
     """Throttles a feed's publishing to a share of the event loop's time. Event loop thread only."""
 
     def __init__(self, share: float = NODE_SHARE) -> None:

@@ -21,7 +21,7 @@ MOVES_S = 0.1
 """How long the market counts as active after a log entry."""
 
 
-class Turns:
+class ReadScheduler:
     """Time-slices long reads, such as history queries, so that they do not delay orders.
 
     One reader runs at a time. Event loop thread only.

@@ -56,7 +56,7 @@ class HistoryDiverged(HistoryGone):
         )
 
 
-class Waiting(NamedTuple, Generic[T]):
+class QueuedItem(NamedTuple, Generic[T]):
     """An item in a subscriber's queue, with its sequence number and its weight."""
 
     item: T
@@ -70,7 +70,7 @@ class LiveQueue(Generic[T]):
     def __init__(self, bound: int) -> None:
         self._bound = bound
         self._weight = 0
-        self._waiting: deque[Waiting[T]] = deque()
+        self._waiting: deque[QueuedItem[T]] = deque()
         self._wake = asyncio.Event()
         self._resume_seq = 0
         self._closed = False
@@ -88,7 +88,7 @@ class LiveQueue(Generic[T]):
             self._weight = 0
             self._waiting.clear()
         else:
-            self._waiting.append(Waiting(item, seq, weight))
+            self._waiting.append(QueuedItem(item, seq, weight))
             self._weight += weight
         if wakes or self._resume_seq:
             self._wake.set()
@@ -137,7 +137,7 @@ class Reader(Protocol):
 S = TypeVar("S", bound=Reader)
 
 
-class Readers(Generic[S]):
+class Subscribers(Generic[S]):
     """A feed's subscriptions, by the instrument, member or account id that they follow.
 
     Event loop thread only.

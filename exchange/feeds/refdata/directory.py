@@ -10,7 +10,7 @@ from bisect import insort
 from collections.abc import Iterable, Iterator, Sequence
 
 from exchange.engine.port import Engine
-from exchange.feeds.refdata.directory_parts import Part, split
+from exchange.feeds.refdata.directory_parts import DirectoryPart, split
 from exchange.feeds.refdata.instrument_versions import InstrumentVersions
 from exchange.feeds.refdata.records import Record, Records, UnreadableRecord
 from exchange.feeds.refdata.shard_map import ACCOUNT, MEMBER, RISK, ShardMap
@@ -117,11 +117,11 @@ class Directory:
 
     def load(self, engine: Engine) -> None:
         """Replace the contents with the engine's reference data."""
-        self.restore([Part.of(engine)])
+        self.restore([DirectoryPart.of(engine)])
 
     reload = load
 
-    def restore(self, parts: Iterable[Part]) -> None:
+    def restore(self, parts: Iterable[DirectoryPart]) -> None:
         """Replace everything in place, since others hold references to the tables."""
         for table in vars(self).values():
             if isinstance(table, dict | list | set | Records):
@@ -132,7 +132,7 @@ class Directory:
         self.shards.reload()
         self.versions.load(self.records)
 
-    def _load_part(self, part: Part) -> None:
+    def _load_part(self, part: DirectoryPart) -> None:
         self.rules_version = part.rules_version
         for instrument, phase in part.instruments:
             self._put_instrument(instrument)
@@ -146,7 +146,7 @@ class Directory:
         for namespace, key, value, version in part.records:
             self.records.put(namespace, key, Record(value, version))
 
-    def parts(self) -> Iterator[Part]:
+    def parts(self) -> Iterator[DirectoryPart]:
         """A copy of the present contents, in parts. The caller may await while iterating."""
         return split(
             self.rules_version,

@@ -21,7 +21,7 @@ MAGIC = b"lockstep directory 1\n"
 PART_ROWS = 1000
 
 
-class Part(msgspec.Struct, frozen=True, omit_defaults=True):
+class DirectoryPart(msgspec.Struct, frozen=True, omit_defaults=True):
     """One chunk of the reference data that a node sends to a service.
 
     Attributes:
@@ -39,7 +39,7 @@ class Part(msgspec.Struct, frozen=True, omit_defaults=True):
     records: list[tuple[str, str, bytes, int]] = []
 
     @classmethod
-    def of(cls, engine: Engine) -> Part:
+    def of(cls, engine: Engine) -> DirectoryPart:
         """All rows of an engine."""
         listed = [(view.instrument, view.phase) for view in engine.instruments()]
         futures = (
@@ -61,24 +61,24 @@ class Part(msgspec.Struct, frozen=True, omit_defaults=True):
         )
 
 
-def split(rules_version: int, **tables: Iterable[Any]) -> Iterator[Part]:
+def split(rules_version: int, **tables: Iterable[Any]) -> Iterator[DirectoryPart]:
     """Parts that are short enough to be encoded between two orders; at least one."""
-    yield Part(rules_version)
+    yield DirectoryPart(rules_version)
     for name, table in tables.items():
         rows = iter(table)
         while chunk := list(islice(rows, PART_ROWS)):
-            yield Part(rules_version, **{name: chunk})
+            yield DirectoryPart(rules_version, **{name: chunk})
 
 
-def encode(seq: int, parts: Iterable[Part]) -> Iterator[bytes]:
+def encode(seq: int, parts: Iterable[DirectoryPart]) -> Iterator[bytes]:
     """The bytes of a directory as it was after an event, piece by piece."""
     yield MAGIC + b"%d\n" % seq
     yield from (msgspec.json.encode(part) + b"\n" for part in parts)
 
 
-def decode(payload: bytes) -> tuple[int, list[Part]]:
+def decode(payload: bytes) -> tuple[int, list[DirectoryPart]]:
     """The sequence number and the parts of an encoded directory."""
     lines = islice(BytesIO(payload), 1, None)
     seq = int(next(lines))
-    decoder = msgspec.json.Decoder(Part)
+    decoder = msgspec.json.Decoder(DirectoryPart)
     return seq, [decoder.decode(line) for line in lines]

@@ -10,7 +10,13 @@ from typing import NamedTuple
 from exchange.errors import WrongShard
 from exchange.feeds.refdata.records import Records, decode_record
 from exchange.model.store.namespaces import MAP, OUTBOX, PROBLEMS, SELF, SENT, SYMBOLS
-from exchange.model.store.shard_moves import Debit, Problem, Total, alarm_text, units_of
+from exchange.model.store.shard_moves import (
+    InFlightDebit,
+    LostTransfer,
+    TransferTotal,
+    alarm_text,
+    units_of,
+)
 from exchange.model.store.shards import SELF_KEY, Placement, ShardEntry
 
 MEMBER = "member"
@@ -21,7 +27,7 @@ UNKNOWN = "?"
 """The name of a shard that cannot read its own. It owns no symbol."""
 
 
-class Change(NamedTuple):
+class SharedStateChange(NamedTuple):
     """A change to state that all shards share, which the other shards must copy.
 
     `kind` and `key` are a record's namespace and key, or MEMBER, ACCOUNT or RISK and an id.
@@ -44,7 +50,7 @@ class ShardMap:
 
     def __init__(self, records: Records) -> None:
         self._records = records
-        self._changes: deque[Change] = deque(maxlen=CHANGES_MAX)
+        self._changes: deque[SharedStateChange] = deque(maxlen=CHANGES_MAX)
         self.own = ""
         self.changed = asyncio.Event()
 
@@ -109,15 +115,15 @@ class ShardMap:
     def alarm(self) -> str:
         """Names a transfer or move that waits for `exctl shard settle`; "" if there is none."""
         for key, _ in self._records.items(PROBLEMS):
-            unreadable = Problem("", "", "", "", f"record {PROBLEMS} {key!r} cannot be read")
-            first = self._records.decoded_or(PROBLEMS, key, Problem, unreadable)
+            unreadable = LostTransfer("", "", "", "", f"record {PROBLEMS} {key!r} cannot be read")
+            first = self._records.decoded_or(PROBLEMS, key, LostTransfer, unreadable)
             return alarm_text(first, self._records.count(PROBLEMS))
         return ""
 
     def note(self, seq: int, kind: str, key: object = "") -> None:
         """Remember a change of shared state."""
         if self.own:
-            self._changes.append(Change(seq, kind, str(key)))
+            self._changes.append(SharedStateChange(seq, kind, str(key)))
             self.changed.set()
             self.changed = asyncio.Event()
 
@@ -126,7 +132,7 @@ class ShardMap:
         """The sequence number of the newest change noted; 0 if there is none."""
         return self._changes[-1].seq if self._changes else 0
 
-    def changes_after(self, seq: int) -> list[Change] | None:
+    def changes_after(self, seq: int) -> list[SharedStateChange] | None:
         """The later changes in order; None if some are forgotten."""
         later = list(takewhile(lambda change: change.seq > seq, reversed(self._changes)))
         return None if len(later) == CHANGES_MAX else later[::-1]
@@ -134,13 +140,13 @@ class ShardMap:
 
 def debited(records: Records, to_shard: str, account: str, asset: str) -> int:
     """The total of `MEMBER/ACCOUNT` with what is still in the outbox, in cash units."""
-    total = records.decoded(SENT, f"{to_shard}/{account}/{asset}", Total) or Total()
+    total = records.decoded(SENT, f"{to_shard}/{account}/{asset}", TransferTotal) or TransferTotal()
     units = units_of(total.amount)
     prefix = f"{account}/"
     for key, record in records.items(OUTBOX, prefix):
         if not key.startswith(prefix):
             break
-        debit = decode_record(OUTBOX, key, record.value, Debit)
+        debit = decode_record(OUTBOX, key, record.value, InFlightDebit)
         is_new = debit.is_counted and record.version > total.seq
         if is_new and (debit.to_shard, debit.asset) == (to_shard, asset):
             units += units_of(debit.amount)

@@ -68,7 +68,7 @@ class WideIntegers:
         return (read(cell, "little", signed=signed) for (cell,) in cells)
 
 
-class _Plan(NamedTuple):
+class _ScanPlan(NamedTuple):
     """The instructions by which the native scanner extracts event fields as columns."""
 
     types: list[str]
@@ -130,7 +130,7 @@ def _width(kind: str) -> int:
 
 
 @cache
-def _plan(classes: tuple[type, ...], names: tuple[str, ...]) -> _Plan:
+def _plan(classes: tuple[type, ...], names: tuple[str, ...]) -> _ScanPlan:
     known = {EVENT_KIND[one]: dict(fields(EVENTS[EVENT_KIND[one]])) for one in classes}
     types = []
     for name in names:
@@ -160,13 +160,13 @@ def _plan(classes: tuple[type, ...], names: tuple[str, ...]) -> _Plan:
                 steps.append((kind, _MARKS.get(field, _STRING), offset, 0, column))
                 offset = 0
             elif field not in FIXED_CODES:
-                return _Plan(types, widths, None)
+                return _ScanPlan(types, widths, None)
             elif column != _SKIP:
                 if field == "i64" != types[column]:  # would need sign extension
-                    return _Plan(types, widths, None)
+                    return _ScanPlan(types, widths, None)
                 steps.append((kind, _FIXED, offset, _width(field), column))
             offset += _width(field)
-    return _Plan(types, widths, b"".join(_STEP.pack(*step) for step in steps))
+    return _ScanPlan(types, widths, b"".join(_STEP.pack(*step) for step in steps))
 
 
 def _column(kind: str, data: bytes, offsets: bytes) -> Any:

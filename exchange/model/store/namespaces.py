@@ -20,7 +20,7 @@ class IfUnreadable(Enum):
     OPAQUE = "its value is not decoded"
 
 
-class Trait(Flag):
+class NamespaceTrait(Flag):
     """How a namespace of replicated records is treated by mirror, backup and a full disk."""
 
     MIRRORED = auto()  # copied from the home shard to all others, in the order of the rows
@@ -38,17 +38,19 @@ class Namespace(NamedTuple):
 
     owner: str
     if_unreadable: IfUnreadable
-    traits: Trait
+    traits: NamespaceTrait
     version: int
 
 
 REFUSED, CLOSED, STOPS, SKIPPED, OPAQUE = IfUnreadable
-MIRRORED, IN_CUT, DISK_FULL_PUT, DISK_FULL_STOP, DISK_FULL_DELETE = Trait
-_NONE, _REVOCABLE = Trait(0), MIRRORED | DISK_FULL_STOP | DISK_FULL_DELETE
+MIRRORED, IN_CUT, DISK_FULL_PUT, DISK_FULL_STOP, DISK_FULL_DELETE = NamespaceTrait
+_NONE, _REVOCABLE = NamespaceTrait(0), MIRRORED | DISK_FULL_STOP | DISK_FULL_DELETE
 REGISTRY: dict[str, Namespace] = {}
 
 
-def _add(name: str, owner: str, read: IfUnreadable, traits: Trait = _NONE, version: int = 1) -> str:
+def _add(
+    name: str, owner: str, read: IfUnreadable, traits: NamespaceTrait = _NONE, version: int = 1
+) -> str:
     REGISTRY[name] = Namespace(owner, read, traits, version)
     return name
 
@@ -58,7 +60,7 @@ def declared(name: str) -> Namespace:
     return REGISTRY.get(name) or Namespace("", REFUSED, _NONE, 1)
 
 
-def with_trait(trait: Trait) -> tuple[str, ...]:
+def with_trait(trait: NamespaceTrait) -> tuple[str, ...]:
     """The namespaces with a trait."""
     return tuple(name for name, row in REGISTRY.items() if trait in row.traits)
 

@@ -13,7 +13,7 @@ RUNNING, DONE, FAILED = "running", "done", "failed"
 EXPORTED, IMPORTED, REFUSED = "exported", "imported", "refused"
 
 
-class Debit(msgspec.Struct, frozen=True, omit_defaults=True):
+class InFlightDebit(msgspec.Struct, frozen=True, omit_defaults=True):
     """Funds in flight between shards: debited on one, and not yet credited on the other.
 
     `amount` is a decimal number.
@@ -32,7 +32,7 @@ class Debit(msgspec.Struct, frozen=True, omit_defaults=True):
     is_repair: bool = False
 
 
-class Total(msgspec.Struct, frozen=True):
+class TransferTotal(msgspec.Struct, frozen=True):
     """The sum of an account's transfers of one asset from one shard to another.
 
     Attributes:
@@ -44,12 +44,14 @@ class Total(msgspec.Struct, frozen=True):
     first: int = 0
     seq: int = 0
 
-    def plus(self, units: int, seq: int = 0) -> Total:
+    def plus(self, units: int, seq: int = 0) -> TransferTotal:
         """The total with a further amount, of the Debit with this version."""
-        return Total(text_of(units_of(self.amount) + units), self.first or seq, max(self.seq, seq))
+        return TransferTotal(
+            text_of(units_of(self.amount) + units), self.first or seq, max(self.seq, seq)
+        )
 
 
-class Drift(msgspec.Struct, frozen=True):
+class MoveDrift(msgspec.Struct, frozen=True):
     """The net amount that symbol moves added to one shard beyond what they took from another.
 
     It is a decimal number.
@@ -60,7 +62,7 @@ class Drift(msgspec.Struct, frozen=True):
     amount: str
 
 
-class Problem(msgspec.Struct, frozen=True):
+class LostTransfer(msgspec.Struct, frozen=True):
     """A transfer or symbol move between shards of which one side was lost.
 
     `what` is an amount with its asset, or a symbol.
@@ -73,7 +75,7 @@ class Problem(msgspec.Struct, frozen=True):
     text: str
 
 
-class Move(msgspec.Struct, frozen=True):
+class SymbolMove(msgspec.Struct, frozen=True):
     """The record of a request to move a symbol between shards, and its outcome.
 
     Attributes:
@@ -93,7 +95,7 @@ class Move(msgspec.Struct, frozen=True):
     problem: str = ""
 
 
-class Step(msgspec.Struct, frozen=True):
+class SymbolMoveStep(msgspec.Struct, frozen=True):
     """One shard's progress in the move of a symbol between shards. `number` is the move's.
 
     Attributes:
@@ -117,7 +119,7 @@ def text_of(units: int) -> str:
     return decimal_text(units, CASH_DECIMALS)
 
 
-def alarm_text(first: Problem | None, count: int) -> str:
+def alarm_text(first: LostTransfer | None, count: int) -> str:
     """One line for so many problems; "" if there are none."""
     more = f", and {count - 1} more" if count > 1 else ""
     return f"{first.text}{more}; run `exctl shard settle`" if first else ""

@@ -41,14 +41,14 @@ class Placement(msgspec.Struct, frozen=True):
     moves: int = 0
 
 
-class Progress(msgspec.Struct, frozen=True):
+class MirrorProgress(msgspec.Struct, frozen=True):
     """How far the mirror has copied shared settings to a shard, and why it cannot go on."""
 
     seq: int = 0
     problem: str = ""
 
 
-class Control(msgspec.Struct, frozen=True):
+class MarketWideControl(msgspec.Struct, frozen=True):
     """The last market-wide halt, resume or kill switch command of one scope.
 
     `canceled_ns` is the time of the scope's last halt that canceled orders, or 0.

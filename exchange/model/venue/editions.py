@@ -23,7 +23,7 @@ From version 11 the engine reads the edition's name, and ignores one that is new
 Value = bool | str
 
 
-class Default(NamedTuple):
+class EditionDefault(NamedTuple):
     """One setting whose default depends on the venue's edition, with its value in each.
 
     Attributes:
@@ -47,212 +47,220 @@ _FROM_03 = _since("0.3")
 _FROM_04 = _since("0.4")
 
 DEFAULTS: Final = {
-    "cash_accounts": Default(
+    "cash_accounts": EditionDefault(
         _FROM_04, "a new account spends only what it holds", is_safeguard=True
     ),
-    "price_protection": Default(
+    "price_protection": EditionDefault(
         _FROM_04, "an incoming order trades at most 10 % worse than the valuation price"
     ),
-    "one_trading_band": Default(
+    "one_trading_band": EditionDefault(
         _since("0.5"), "limit orders meet an instrument's own band instead of default protection"
     ),
-    "halts_collect_orders": Default(
+    "halts_collect_orders": EditionDefault(
         _since("0.5"), "a halt takes orders for the reopening, whose call ends a breaker's halt"
     ),
-    "luld_plan": Default(
+    "luld_plan": EditionDefault(
         _since("0.5"), "limit up-limit down of a USD equity has the US plan's tiers and pauses"
     ),
-    "confirm_far_prices": Default(
+    "confirm_far_prices": EditionDefault(
         _since("0.5"),
         "a far reference price needs a confirmation, and any approval for `terms`; "
         "`exctl breaker index` asks about a far value",
     ),
-    "template_sessions": Default(
+    "template_sessions": EditionDefault(
         _since("0.5"), "a generated equity schedule is loaded with its trading sessions"
     ),
-    "credential_rule": Default(
+    "credential_rule": EditionDefault(
         _FROM_04,
         "changing a customer's credentials needs a code or a second person, and holds withdrawals",
         is_safeguard=True,
     ),
-    "guard_approvers": Default(
+    "guard_approvers": EditionDefault(
         _since("0.5"), "under any policy, an admin needs a second person to appoint an approver"
     ),
-    "await_revocations": Default(
+    "await_revocations": EditionDefault(
         _since("0.5"), "after a fork, keys and sessions wait until lost revocations are repeated"
     ),
-    "customer_lifecycle": Default(
+    "customer_lifecycle": EditionDefault(
         _FROM_04, "a customer's approval needs valid details, and erasure needs a closed account"
     ),
-    "venue_wide_limits": Default(
+    "venue_wide_limits": EditionDefault(
         _FROM_04, "shards divide credit limits, order rates and runaway limits among them"
     ),
-    "shards_pay_alone": Default(
+    "shards_pay_alone": EditionDefault(
         _since("0.5"), "clearing fetches no cash from other shards for an event or a charge"
     ),
-    "loans_hold_unsettled": Default(
+    "loans_hold_unsettled": EditionDefault(
         _since("0.5"), "`hold_unsettled` is turned on when a venue first charges interest on loans"
     ),
-    "await_mirror": Default(
+    "await_mirror": EditionDefault(
         _since("0.5"), "a returning shard waits for the limits and halts that it missed"
     ),
-    "refuse_reused_ids": Default(
+    "refuse_reused_ids": EditionDefault(
         _since("0.5"), "a client order id that may name orders on two shards needs the symbol"
     ),
-    "guard_new_shards": Default(
+    "guard_new_shards": EditionDefault(
         _since("0.5"), "a new shard is refused while an account is above its new credit share"
     ),
-    "unsplit_tiers": Default(
+    "unsplit_tiers": EditionDefault(
         _since("0.5"),
         "a family cannot split a position in a perpetual to save over 10 % of maintenance margin",
     ),
-    "list_stops_on_mark": Default(
+    "list_stops_on_mark": EditionDefault(
         _FROM_04, "in a perpetual, the stop of a REST bracket or OCO watches the mark"
     ),
-    "binance_strict": Default(_FROM_04, "the Binance dialect has Binance's symbols and decimals"),
-    "binance_reuses_ids": Default(_FROM_03, "a finished Binance order frees its client order id"),
-    "binance_checks_stops": Default(
+    "binance_strict": EditionDefault(
+        _FROM_04, "the Binance dialect has Binance's symbols and decimals"
+    ),
+    "binance_reuses_ids": EditionDefault(
+        _FROM_03, "a finished Binance order frees its client order id"
+    ),
+    "binance_checks_stops": EditionDefault(
         _FROM_03, "a Binance stop that would trigger at once is refused"
     ),
-    "fund_withdrawals": Default(
+    "fund_withdrawals": EditionDefault(
         _FROM_04, "an insurance fund pays out only by a reviewed withdrawal or move, within equity"
     ),
-    "reopen_deposits": Default(
+    "reopen_deposits": EditionDefault(
         _FROM_04, "a failed deposit that its custodian then reports as completed goes to review"
     ),
-    "binance_resends": Default(
+    "binance_resends": EditionDefault(
         _FROM_04, "an exact copy of a signed Binance transfer or withdrawal moves nothing"
     ),
-    "binance_onboard_dates": Default(
+    "binance_onboard_dates": EditionDefault(
         _since("0.5"), "a Binance perpetual's `onboardDate` is its first trade's minute, not 0"
     ),
-    "tested_ccxt_venues": Default(
+    "tested_ccxt_venues": EditionDefault(
         _FROM_04, "the router refuses to start with a ccxt exchange that has no tested profile"
     ),
-    "check_venue_terms": Default(
+    "check_venue_terms": EditionDefault(
         _FROM_04, "the router leaves out a FIX or ccxt venue with another currency or multiplier"
     ),
-    "keep_maker_pnl": Default(_FROM_04, "a hosted maker's max_loss counts across restarts"),
-    "guard_mergers": Default(
+    "keep_maker_pnl": EditionDefault(_FROM_04, "a hosted maker's max_loss counts across restarts"),
+    "guard_mergers": EditionDefault(
         _FROM_04, "a merger cannot go ex at once if options or indices cannot follow to its shard"
     ),
-    "indices_await_acquirer": Default(
+    "indices_await_acquirer": EditionDefault(
         _since("0.5"), "an index keeps a merger's target while the acquirer is on another shard"
     ),
-    "option_adjustment": Default(
+    "option_adjustment": EditionDefault(
         _since("0.5", before="ratio", after="deliverable"),
         "an adjusted option delivers what its shares became, for the same sum",
     ),
-    "occ_adjustments": Default(
+    "occ_adjustments": EditionDefault(
         _since("0.5"),
         "under `deliverable`, a whole split multiplies contracts, a spin-off joins the "
         "deliverable, and a small special dividend changes nothing",
     ),
-    "scale_funding_terms": Default(
+    "scale_funding_terms": EditionDefault(
         _since("0.5"), "a perpetual's default interest rate and clamp follow its funding interval"
     ),
-    "fix_order_source": Default(
+    "fix_order_source": EditionDefault(
         _FROM_03, "a FIX order records its session, so only that can retry it"
     ),
-    "fix.id_scope": Default(
+    "fix.id_scope": EditionDefault(
         _since("0.3", before="member", after="session"), "a ClOrdID belongs to its session"
     ),
-    "fix.keep_parties": Default(_FROM_03, "FIX reports carry the order's parties"),
-    "fix.reject_long_parties": Default(
+    "fix.keep_parties": EditionDefault(_FROM_03, "FIX reports carry the order's parties"),
+    "fix.reject_long_parties": EditionDefault(
         _FROM_04, "a FIX order whose parties do not all fit is rejected"
     ),
-    "fix.strict_fields": Default(
+    "fix.strict_fields": EditionDefault(
         _FROM_04, "a FIX order with a field that cannot be applied is rejected", is_safeguard=True
     ),
-    "fix.full_replace": Default(
+    "fix.full_replace": EditionDefault(
         _FROM_04, "a FIX replace that leaves out an instruction is rejected", is_safeguard=True
     ),
-    "fix.guard_resets": Default(
+    "fix.guard_resets": EditionDefault(
         _FROM_04, "a FIX client that alone reset its sequence numbers is refused", is_safeguard=True
     ),
-    "fix.fsync": Default(_FROM_04, "FIX sequence numbers and messages survive a power cut"),
-    "fix.routing_ids": Default(_FROM_04, "FIX answers return the request's routing ids"),
-    "fix.fill_details": Default(_FROM_04, "FIX fills carry TradeDate, Currency and LastMkt"),
-    "fix.margin_news": Default(_FROM_04, "FIX sessions get margin calls and warnings as News"),
-    "funding.reconcile": Default(_FROM_04, "custodians' balances are checked on a schedule"),
-    "funding.check_solvency": Default(
+    "fix.fsync": EditionDefault(_FROM_04, "FIX sequence numbers and messages survive a power cut"),
+    "fix.routing_ids": EditionDefault(_FROM_04, "FIX answers return the request's routing ids"),
+    "fix.fill_details": EditionDefault(_FROM_04, "FIX fills carry TradeDate, Currency and LastMkt"),
+    "fix.margin_news": EditionDefault(
+        _FROM_04, "FIX sessions get margin calls and warnings as News"
+    ),
+    "funding.reconcile": EditionDefault(_FROM_04, "custodians' balances are checked on a schedule"),
+    "funding.check_solvency": EditionDefault(
         _since("0.5"), "payouts stop when equity less shortfalls is negative, or clearing is down"
     ),
-    "funding.confirm_start": Default(
+    "funding.confirm_start": EditionDefault(
         _since("0.5"),
         "after a start of the whole venue, payouts wait for custodians or staff; "
         "a claim names the bank's newest payout",
     ),
-    "identity.hold_on_hit": Default(
+    "identity.hold_on_hit": EditionDefault(
         _FROM_04,
         "a sanctions alert blocks withdrawals and orders until a review",
         is_safeguard=True,
     ),
-    "itch_skips_unfit": Default(
+    "itch_skips_unfit": EditionDefault(
         _FROM_04, "without itch.symbols, an instrument that ITCH cannot hold is a notice, no alarm"
     ),
-    "itch.messages": Default(
+    "itch.messages": EditionDefault(
         _since("0.4", before="basic", after="full"), "ITCH has day events, pauses and IPOs"
     ),
-    "itch.references": Default(
+    "itch.references": EditionDefault(
         _since("0.4", before="anonymous", after="order_id"),
         "ITCH numbers orders as the other protocols do",
     ),
-    "nasdaq_replace": Default(
+    "nasdaq_replace": EditionDefault(
         _since("0.5"), "an OUCH Replace always loses priority, and cancels the order if invalid"
     ),
-    "ouch.strict": Default(
+    "ouch.strict": EditionDefault(
         _FROM_04, "an OUCH order with a field that cannot be applied is rejected", is_safeguard=True
     ),
-    "ouch.day_events": Default(_FROM_04, "OUCH sends the start and end of each day"),
-    "reporting.profile": Default(
+    "ouch.day_events": EditionDefault(_FROM_04, "OUCH sends the start and end of each day"),
+    "reporting.profile": EditionDefault(
         _since("0.4", before="basic", after="regulatory"),
         "a regulatory report that breaks a content rule is refused",
         is_safeguard=True,
     ),
-    "init_layout": Default(
+    "init_layout": EditionDefault(
         _since("0.5", before="arbiter", after="three-copies"),
         "`exchange init` and the chart make three data nodes, which never acknowledge on one copy",
     ),
-    "paper_single_listing": Default(
+    "paper_single_listing": EditionDefault(
         _FROM_04, "a paper venue does not also list a recorded perpetual as a spot market"
     ),
-    "paper_quotes": Default(
+    "paper_quotes": EditionDefault(
         _since("0.5"), "on a paper venue, bars and trades without a book get a bid and an ask"
     ),
-    "test_one_clock": Default(
+    "test_one_clock": EditionDefault(
         _since("0.5"), "a test venue has one clock for its gateways, its market and its recordings"
     ),
-    "test_cancels_time_out": Default(
+    "test_cancels_time_out": EditionDefault(
         _since("0.5"), "a test venue's `time_out_next()` also applies to cancels and amendments"
     ),
-    "paper_binance_profile": Default(
+    "paper_binance_profile": EditionDefault(
         _since("0.5"), "a paper or test venue with a crypto market has Binance's rules and fees"
     ),
-    "sim_rules": Default(
+    "sim_rules": EditionDefault(
         ("9", "10", "newest", "newest"), "a simulation or backtest runs the newest rules version"
     ),
-    "backtest_feed_latency": Default(
+    "backtest_feed_latency": EditionDefault(
         _since("0.4", before="1ms", after="recorded"), "market data arrives at its recorded time"
     ),
-    "backtest_dbn_time": Default(
+    "backtest_dbn_time": EditionDefault(
         _since("0.4", before="ts_recv", after="ts_event"), "DBN events have the exchange's time"
     ),
-    "backtest_contract_terms": Default(
+    "backtest_contract_terms": EditionDefault(
         _FROM_04, "Tardis symbols imply a contract's size, a swap's currency and Huobi's inverses"
     ),
-    "backtest_tape_fills": Default(
+    "backtest_tape_fills": EditionDefault(
         _FROM_04, "in data with only trades, market orders fill, and trades without a side count"
     ),
-    "backtest_first_trades": Default(_FROM_04, "a strategy gets the trades of its first instant"),
-    "backtest_dividends": Default(
+    "backtest_first_trades": EditionDefault(
+        _FROM_04, "a strategy gets the trades of its first instant"
+    ),
+    "backtest_dividends": EditionDefault(
         _since("0.5", before="cash", after="reinvest"),
         "a backtest reinvests the dividends of its bars by lowering the earlier prices",
     ),
-    "backtest_bar_terms": Default(
+    "backtest_bar_terms": EditionDefault(
         _since("0.5"), "bars get the symbol that follows a word such as daily, and coins a fine lot"
     ),
-    "backtest_capital": Default(
+    "backtest_capital": EditionDefault(
         _since("0.5"), "a backtest rejects orders for shares and coins beyond the equity"
     ),
 }

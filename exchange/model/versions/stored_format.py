@@ -15,7 +15,7 @@ class Unreadable(OperatorFault):
     """Stored data is damaged, or has a version that this build does not know."""
 
 
-class _Marked(msgspec.Struct):
+class _FormatHeader(msgspec.Struct):
     """The `format` version field of a stored document, decoded without the rest."""
 
     format: Any = 1
@@ -42,7 +42,7 @@ def decode_stored(
     raw = data.encode() if isinstance(data, str) else data
     try:
         if b'"format"' in raw and raw.lstrip().startswith(b"{"):
-            check_format(what, msgspec.json.decode(raw, type=_Marked).format, newest)
+            check_format(what, msgspec.json.decode(raw, type=_FormatHeader).format, newest)
         return msgspec.json.decode(raw, type=kind)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise Unreadable(f"{what} is damaged ({error!s:.200}); {fix}") from error

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from exchange.native.built_from import LOOP_SOURCES, load_fresh, why_absent
 
-__all__ = ["EXTENSION", "LOOP", "Wires", "give_way", "new_loop", "why_unavailable"]
+__all__ = ["EXTENSION", "LOOP", "WireFactory", "lengthen_time_slice", "new_loop", "why_unavailable"]
 
 EXTENSION = "exchange.native._loop"
 PYTHON_SLICE_NS = 6_000_000
@@ -39,7 +39,7 @@ def why_unavailable() -> str:
     return "the native path is built from other sources or cannot be loaded: run `make setup`"
 
 
-def give_way() -> None:
+def lengthen_time_slice() -> None:
     """Give this thread and those it starts a long time slice, so that a waking loop runs first."""
     if bool(LOOP):
         LOOP.set_time_slice(PYTHON_SLICE_NS)
@@ -52,7 +52,7 @@ def new_loop(busy_poll_us: int) -> LOOP.Loop:
     return loop
 
 
-class Wires:
+class WireFactory:
     """Factory of native TCP connections (`Wire`) that share one TLS identity, or use no TLS.
 
     With `ca`, peers must present a certificate from that CA. Unusable files raise OSError.

@@ -28,7 +28,12 @@ from exchange.model.store.namespaces import (
     with_trait,
 )
 from exchange.model.store.record_store import RecordChanged
-from exchange.model.store.shard_moves import Debit, Move, Step, Total
+from exchange.model.store.shard_moves import (
+    InFlightDebit,
+    SymbolMove,
+    SymbolMoveStep,
+    TransferTotal,
+)
 from exchange.model.store.shards import HOME_KEY, SELF_KEY, Placement
 from exchange.model.versions.stored_format import decode_stored
 from exchange.node.backup.layout import Backup, BackupError
@@ -44,7 +49,7 @@ _NAMESPACES: Final = with_trait(IN_CUT)
 _KINDS: Final = kinds_of(RecordChanged, AccountChanged)
 
 
-class _Change(NamedTuple):
+class _RecordChange(NamedTuple):
     """A change of a replicated record in a shard's log, which a backup's cut may undo."""
 
     log_index: int
@@ -55,7 +60,7 @@ class _Change(NamedTuple):
     new: bytes | None
 
 
-class Timeline:
+class ShardTimeline:
     """One shard's records about other shards, which can be rolled back to find a backup's cut.
 
     They are as of entry `last`, and can be undone to `floor`.
@@ -70,14 +75,16 @@ class Timeline:
             for name in _NAMESPACES
         }
         self.records[_ACCOUNTS] = {str(row.account_id): b"" for row in engine.accounts()}
-        self.changes: list[_Change] = []
+        self.changes: list[_RecordChange] = []
         for index, entry, _ in backup.entries(engine.applied_index + 1, last):
             previous_seq = engine.next_event_seq - 1
             for _, _, event in EventBatch(engine.apply(entry)).of_kinds(_KINDS):
                 if (row := _row_of(event)) and row[0] in self.records:
                     old = self._put(*row)
                     if index > floor:
-                        self.changes.append(_Change(index, previous_seq, *row[:2], old, row[2]))
+                        self.changes.append(
+                            _RecordChange(index, previous_seq, *row[:2], old, row[2])
+                        )
         self.index, self.seq = last, engine.next_event_seq - 1
         self.cluster_id = backup.manifest.cluster_id
 
@@ -86,7 +93,7 @@ class Timeline:
         value = self.records[namespace].get(key)
         return None if value is None else _decoded(value, kind)
 
-    def cut_before(self, change: _Change) -> None:
+    def cut_before(self, change: _RecordChange) -> None:
         """Undo the entry of a change, and all later ones."""
         while self.changes and self.changes[-1].log_index >= change.log_index:
             undone = self.changes.pop()
@@ -103,10 +110,10 @@ class Timeline:
 def shard_name(backup: Backup) -> str:
     """The shard that a backup is of; "" if its venue has none."""
     last = backup.manifest.last_index
-    return Timeline(backup, last, last).get(SELF, SELF_KEY, str) or ""
+    return ShardTimeline(backup, last, last).get(SELF, SELF_KEY, str) or ""
 
 
-def check_one_venue(shards: Mapping[str, Timeline]) -> None:
+def check_one_venue(shards: Mapping[str, ShardTimeline]) -> None:
     """Raise BackupError unless these are all the shards of one venue, home first."""
     home = next(iter(shards.values()))
     if missing := home.records[MAP].keys() - shards.keys():
@@ -117,9 +124,9 @@ def check_one_venue(shards: Mapping[str, Timeline]) -> None:
             raise BackupError(f"the cluster given as {name} is not shard {name} of this venue")
 
 
-def consistent_cut(shards: Mapping[str, Timeline]) -> dict[str, int]:
+def consistent_cut(shards: Mapping[str, ShardTimeline]) -> dict[str, int]:
     """The last entry of each shard, home first, in the latest consistent cut."""
-    causes, is_cut = _Causes(shards), True
+    causes, is_cut = _CausalityCheck(shards), True
     while is_cut:
         is_cut = False
         for name, shard in shards.items():
@@ -129,39 +136,42 @@ def consistent_cut(shards: Mapping[str, Timeline]) -> dict[str, int]:
     return {name: shard.index for name, shard in shards.items()}
 
 
-class _Causes:
+class _CausalityCheck:
     """Checks that each cross-shard effect in a backup's cut has its cause in that cut."""
 
-    def __init__(self, shards: Mapping[str, Timeline]) -> None:
+    def __init__(self, shards: Mapping[str, ShardTimeline]) -> None:
         self._shards, self._home = shards, next(iter(shards.values()))
 
-    def exist(self, name: str, change: _Change) -> bool:
+    def exist(self, name: str, change: _RecordChange) -> bool:
         """Whether the other shards hold what led to a change on this one."""
         namespace, key, new = change.namespace, change.key, change.new
         if namespace == OUTBOX and new is None and change.old:
-            return self._is_credited(name, key, _decoded(change.old, Debit))
+            return self._is_credited(name, key, _decoded(change.old, InFlightDebit))
         if namespace == PARCELS:
             return self._has_parcel(key.partition("/")[0], but=name if new is None else "")
         if new is None:
             return True
         if namespace in {INBOX, RECEIVED}:
-            seq = _decoded(new, int) if namespace == INBOX else _decoded(new, Total).seq
+            seq = _decoded(new, int) if namespace == INBOX else _decoded(new, TransferTotal).seq
             return seq <= self._shards[key.partition("/")[0]].seq
         if namespace == _ACCOUNTS:
             return key in self._home.records[_ACCOUNTS]
         return self._of_symbol(name, namespace, key, new)
 
-    def _is_credited(self, source: str, key: str, debit: Debit) -> bool:
+    def _is_credited(self, source: str, key: str, debit: InFlightDebit) -> bool:
         account, _, version = key.rpartition("/")
         target = self._shards[debit.to_shard]
-        total = target.get(RECEIVED, f"{source}/{account}/{debit.asset}", Total) or Total()
+        total = (
+            target.get(RECEIVED, f"{source}/{account}/{debit.asset}", TransferTotal)
+            or TransferTotal()
+        )
         mark = target.get(INBOX, f"{source}/{account}", int) or 0
         return debit.is_repair or int(version) <= max(mark, total.seq)
 
     def _of_symbol(self, name: str, namespace: str, symbol: str, value: bytes) -> bool:
-        move = self._home.get(MOVES, symbol, Move)
+        move = self._home.get(MOVES, symbol, SymbolMove)
         if namespace == STEPS:
-            step = _decoded(value, Step)
+            step = _decoded(value, SymbolMoveStep)
             if move is None or move.number != step.number:
                 return move is not None and move.number > step.number
             if name == move.to_shard:
@@ -169,7 +179,7 @@ class _Causes:
             is_return = step.state == model.IMPORTED
             return not is_return or self._step(move.to_shard, symbol).number >= step.number
         if namespace == MOVES:
-            return self._has_ended(symbol, _decoded(value, Move))
+            return self._has_ended(symbol, _decoded(value, SymbolMove))
         if namespace != SYMBOLS:
             return True
         placed, at_home = _decoded(value, Placement), self._home.get(SYMBOLS, symbol, Placement)
@@ -177,7 +187,7 @@ class _Causes:
             return self._step(move.to_shard, symbol).number >= move.number
         return at_home is not None and at_home.moves >= placed.moves
 
-    def _has_ended(self, symbol: str, move: Move) -> bool:
+    def _has_ended(self, symbol: str, move: SymbolMove) -> bool:
         if move.state == model.RUNNING:
             return True
         if move.state == model.DONE:
@@ -195,8 +205,8 @@ class _Causes:
             if name != but
         )
 
-    def _step(self, name: str, symbol: str) -> Step:
-        return self._shards[name].get(STEPS, symbol, Step) or Step()
+    def _step(self, name: str, symbol: str) -> SymbolMoveStep:
+        return self._shards[name].get(STEPS, symbol, SymbolMoveStep) or SymbolMoveStep()
 
 
 def _row_of(event: object) -> tuple[str, str, bytes | None] | None:

@@ -69,7 +69,7 @@ class Manifest(msgspec.Struct, frozen=True):
     files: dict[str, str]
 
 
-class Envelope(msgspec.Struct):
+class ManifestEnvelope(msgspec.Struct):
     """A backup's manifest with its checksum and, if the backup is encrypted, its signature."""
 
     sha256: str
@@ -83,7 +83,7 @@ def write_manifest(
     """Complete a backup. With a cipher, the manifest and so every file is authenticated."""
     body = msgspec.json.format(msgspec.json.encode(manifest))
     signature = cipher.encrypt(b"", body) if cipher else b""
-    envelope = Envelope(hashlib.sha256(body).hexdigest(), signature, msgspec.Raw(body))
+    envelope = ManifestEnvelope(hashlib.sha256(body).hexdigest(), signature, msgspec.Raw(body))
     write_durably(directory / name, msgspec.json.encode(envelope))
 
 
@@ -177,11 +177,13 @@ class Backup:
                     first = index + 1
                 digest = next_chain_digest(digest, entry)
 
-    def _read_manifest(self) -> tuple[Envelope, Manifest]:
+    def _read_manifest(self) -> tuple[ManifestEnvelope, Manifest]:
         if not (self.path / MANIFEST).is_file():
             raise self._damaged(MANIFEST, "it is missing: this is not a finished backup")
         try:
-            envelope = msgspec.json.decode((self.path / MANIFEST).read_bytes(), type=Envelope)
+            envelope = msgspec.json.decode(
+                (self.path / MANIFEST).read_bytes(), type=ManifestEnvelope
+            )
             if hashlib.sha256(bytes(envelope.backup)).hexdigest() != envelope.sha256:
                 raise self._damaged(MANIFEST, "it fails its own SHA-256")
             manifest = msgspec.json.decode(envelope.backup, type=Manifest)

@@ -14,7 +14,7 @@ import msgspec
 
 from exchange.engine.build import AUTO, BUILT_ENGINES, build_engine
 from exchange.engine.port import Engine
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.packed_batch import unpack
 from exchange.model.wire.codec import decode_entry_head
@@ -24,7 +24,7 @@ from exchange.node.data.forking import halt_fact
 from exchange.node.data.node_identity import PROMISED_KEY
 from exchange.node.market.engine_recovery import recover_engine
 from exchange.schedule.moments import show_moment
-from replication.protocol.remote_copy import PROMOTION_EPOCHS
+from replication.protocol.disaster_recovery import PROMOTION_EPOCHS
 from replication.register import REGISTER_KEY, RegisterValue
 from storage.data_directory import DataDirectory
 from storage.encryption.files import copy_file
@@ -36,7 +36,7 @@ T = TypeVar("T")
 _WRITE_BYTES: Final = 4 << 20
 
 
-class Restored(NamedTuple):
+class RestoreResult(NamedTuple):
     """The result of restoring a backup: the log position, time and digest of the market."""
 
     log_index: int
@@ -76,7 +76,7 @@ def restore_point(
 
 def restore_node(
     backup: Backup, path: Path, last: int, *, cluster_id: str, key: str, halted: bool = False
-) -> Restored:
+) -> RestoreResult:
     """Create the data directory `path` with the entries up to `last`.
 
     Its first leadership forks the history, under a market-wide halt if `halted`.
@@ -96,7 +96,7 @@ def restore_node(
             for number, chunk in enumerate(records):
                 data.snapshots.put_chunk(index, number, chunk)
             data.snapshots.adopt(description)
-        history = History(data.events, EventBatchRecord, _raise)
+        history = EventIndex(data.events, EventBatchRecord, _raise)
         if manifest.first_index > 1:
             _load_perpetuals(data, history, last)
         if snapshots or manifest.first_index == 1:  # the replay below must agree with these
@@ -108,7 +108,7 @@ def restore_node(
         if name != BUILT_ENGINES[-1]:
             _write_snapshot(data, engine)
         seq, digest = engine.next_event_seq - 1, engine.digest().hex()
-        return Restored(last, seq, engine.now_ns, digest, engine.rules_version)
+        return RestoreResult(last, seq, engine.now_ns, digest, engine.rules_version)
 
 
 def _write_snapshot(data: DataDirectory, engine: Engine) -> None:
@@ -123,7 +123,7 @@ def _write_snapshot(data: DataDirectory, engine: Engine) -> None:
     )
 
 
-def _load_perpetuals(data: DataDirectory, history: History[EventBatchRecord], last: int) -> None:
+def _load_perpetuals(data: DataDirectory, history: EventIndex[EventBatchRecord], last: int) -> None:
     """The events that listed them may be gone, and their later trades must still be indexed."""
     if newest := data.snapshots.newest_verified(at_most=last)[0]:
         engine = build_engine(AUTO)

@@ -16,7 +16,7 @@ import msgspec
 
 from exchange.model.units import NS_PER_S
 from exchange.node.backup import layout
-from exchange.node.backup.cut import Timeline, consistent_cut
+from exchange.node.backup.cut import ShardTimeline, consistent_cut
 from exchange.node.backup.layout import Backup, BackupError
 from exchange.node.backup.restore import restore_point
 from storage.encryption.cipher import Cipher
@@ -117,17 +117,17 @@ class VenueBackup:
         for name, backup in self.shards.items():
             ends[name] = min(ends[name], restore_point(backup, seq=seq, time_ns=time_ns))
             if len(ends) > 1 and time_ns is not None:
-                timelines[name] = Timeline(backup, _floor(backup, time_ns), ends[name])
+                timelines[name] = ShardTimeline(backup, _floor(backup, time_ns), ends[name])
         return consistent_cut(timelines) if timelines else ends
 
-    def _read_manifest(self) -> tuple[layout.Envelope, VenueManifest]:
+    def _read_manifest(self) -> tuple[layout.ManifestEnvelope, VenueManifest]:
         if (self.path / layout.MANIFEST).is_file() and not (self.path / MANIFEST).exists():
             raise BackupError(f"{self.path} is the backup of one cluster; use `exctl backup`")
         if not (self.path / MANIFEST).is_file():
             raise self._damaged(MANIFEST, "it is missing: this is not a finished backup")
         try:
             envelope = msgspec.json.decode(
-                (self.path / MANIFEST).read_bytes(), type=layout.Envelope
+                (self.path / MANIFEST).read_bytes(), type=layout.ManifestEnvelope
             )
             if hashlib.sha256(bytes(envelope.backup)).hexdigest() != envelope.sha256:
                 raise self._damaged(MANIFEST, "it fails its own SHA-256")

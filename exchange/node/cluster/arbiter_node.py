@@ -21,13 +21,13 @@ from exchange.node.cluster.arbiter_core import ArbiterCore
 from exchange.node.cluster.clock_watch import ClockWatch
 from exchange.node.cluster.link_certificates import LinkCertificates
 from exchange.node.cluster.links import cluster_of, link_settings, raft_register
-from exchange.node.cluster.members import Members
+from exchange.node.cluster.members import NodeList
 from exchange.node.market.alarms import Alarms
 from exchange.node.market.host import clock_of
 from exchange.node.market.telemetry import VoterCollector, serve_node_metrics
 from exchange.node.process.fail_stop import fail_stop
-from exchange.node_api.server import GatewayServer
-from exchange.rpc.access.credentials import Credentials
+from exchange.node_api.server import NodeApiServer
+from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.ports import NodeStatus
 from replication.links.port import LinkError
 from replication.links.tls import TlsEndpoint
@@ -67,7 +67,7 @@ class ArbiterNode:
         self._lock: DirectoryLock | None = None
         self._endpoint: TlsEndpoint | None = None
         self._register: RaftRegister | None = None
-        self._server: GatewayServer | None = None
+        self._server: NodeApiServer | None = None
         self._metrics: asyncio.Server | None = None
         self._problem = ""
         self._alarms = Alarms()
@@ -94,12 +94,12 @@ class ArbiterNode:
                 self.config, self._endpoint, self._path, self._on_register_halt
             )
             self._register = register
-            self.members = Members(self.config, self._endpoint, register.read, self._alarms.set)
+            self.members = NodeList(self.config, self._endpoint, register.read, self._alarms.set)
             core = ArbiterCore(
                 self.config.cluster_id, self.config.node_name, self._rows, self._on_fault
             )
-            credentials = Credentials(self.config)
-            self._server = GatewayServer(
+            credentials = NodeCredentials(self.config)
+            self._server = NodeApiServer(
                 core, self.config, only_status=True, credentials=credentials
             )
             clocks = ClockWatch(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 
-from exchange.node.cluster.clock_vote import Verdict
+from exchange.node.cluster.clock_vote import ClockVerdict
 from replication.protocol.hand_over import PATIENCE_NS, REST_NS, Trouble
 from replication.protocol.timing import NS_PER_S
 from replication.replicator import Replicator
@@ -26,7 +26,7 @@ class ClockGuard:
         self._replicator = replicator
         self._told: tuple[bool, bool, bool] | None = None
 
-    def report(self, verdict: Verdict, is_early: bool) -> None:  # noqa: FBT001 - a callback
+    def report(self, verdict: ClockVerdict, is_early: bool) -> None:  # noqa: FBT001 - a callback
         """Take the newest verdict."""
         if self._told != (told := (verdict.may_lead, verdict.is_outvoted, is_early)):
             self._told = told

@@ -12,7 +12,7 @@ import struct
 from collections.abc import Callable, Sequence
 
 from exchange.config.node_config import NodeConfig
-from exchange.node.cluster.clock_vote import Reading, Verdict, better, judge
+from exchange.node.cluster.clock_vote import ClockReading, ClockVerdict, better, judge
 from exchange.node.cluster.links import cluster_of
 from exchange.sequencer.clock import SystemClock, monotonic_ns
 from replication.links.tls import TlsEndpoint
@@ -45,14 +45,14 @@ class ClockWatch:
         endpoint: TlsEndpoint,
         clock: SystemClock,
         alarm: Callable[[str, str], None],
-        report: Callable[[Verdict, bool], None] = lambda _verdict, _is_early: None,
+        report: Callable[[ClockVerdict, bool], None] = lambda _verdict, _is_early: None,
     ) -> None:
         self._peers: Sequence[str] = [v for v in cluster_of(config).voters if v != config.node_name]
         self._endpoint, self._links = endpoint, endpoint.links(PURPOSE, self._peers)
         self._clock, self._alarm, self._report = clock, alarm, report
         self._tolerance_ns = config.clock.max_offset_ms * 1_000_000
         self._loop = asyncio.get_running_loop()
-        self._readings: dict[str, Reading] = {}
+        self._readings: dict[str, ClockReading] = {}
         self._alarmed: tuple[tuple[object, ...], str] = (), ""
         self._linked_at_ns: int | None = None
         self._judge()
@@ -81,7 +81,7 @@ class ClockWatch:
         elif kind == ANSWER:
             now_ns = monotonic_ns()
             error_ns = (now_ns - asked_ns) // 2
-            reading = Reading(time_ns - (now_ns - error_ns), step_ns, error_ns, now_ns)
+            reading = ClockReading(time_ns - (now_ns - error_ns), step_ns, error_ns, now_ns)
             self._loop.call_soon_threadsafe(self._take, peer, reading)
 
     def on_down(self, peer: str, generation: int, why: str) -> None:
@@ -90,7 +90,7 @@ class ClockWatch:
     def _ask(self, peer: str) -> None:
         self._links.send(peer, FRAME.pack(ASK, monotonic_ns(), 0, 0))
 
-    def _take(self, peer: str, reading: Reading) -> None:
+    def _take(self, peer: str, reading: ClockReading) -> None:
         known = self._readings.get(peer)
         self._readings[peer] = kept = better(known, reading)
         if known is None or not kept.agrees(known, 0):
@@ -98,10 +98,10 @@ class ClockWatch:
 
     def _judge(self) -> None:
         if not self._tolerance_ns:
-            self._report(Verdict(), False)  # noqa: FBT003 - a callback
+            self._report(ClockVerdict(), False)  # noqa: FBT003 - a callback
             return
         before_ns, time_ns, now_ns = monotonic_ns(), self._clock.now_ns(), monotonic_ns()
-        own = Reading(time_ns - now_ns, self._clock.step_ns, now_ns - before_ns)
+        own = ClockReading(time_ns - now_ns, self._clock.step_ns, now_ns - before_ns)
         peers = {
             name: reading.aged(now_ns)
             for name, reading in self._readings.items()
@@ -116,7 +116,7 @@ class ClockWatch:
                 verdict.difference and not judge(own.stepped, peers, self._tolerance_ns).difference
             ):
                 self._clock.follow_step()  # somebody has corrected it
-                verdict = Verdict()
+                verdict = ClockVerdict()
         self._alarm(ALARM, self._alarm_text(verdict))
         is_certain = len(peers) == len(self._peers) or (bool(peers) and not verdict.difference)
         self._report(verdict, self._is_early(now_ns) and not is_certain)
@@ -126,7 +126,7 @@ class ClockWatch:
             self._linked_at_ns = now_ns
         return self._linked_at_ns is None or now_ns - self._linked_at_ns < FIRST_READING_NS
 
-    def _alarm_text(self, verdict: Verdict) -> str:
+    def _alarm_text(self, verdict: ClockVerdict) -> str:
         if not verdict.difference:
             self._alarmed = (), ""
             return ""

@@ -12,19 +12,19 @@ from typing import TYPE_CHECKING
 
 from exchange.config.cluster_config import ClusterTls
 from exchange.errors import OperatorFault
-from exchange.rpc.access.certificate_expiry import (
+from exchange.rpc.access.tls.certificate_expiry import (
     EXPIRY_ALARM_S,
-    CertificateEnds,
-    certificate_seen,
+    CertificateExpiry,
     not_after_s,
+    verified_certificate,
 )
-from exchange.rpc.access.certificate_files import CertificateFiles
-from exchange.rpc.access.served_certificates import read_pem
+from exchange.rpc.access.tls.certificate_files import CertificateFiles
+from exchange.rpc.access.tls.served_certificates import read_pem
 from replication.links.identity import LinkIdentity, WiresOf, names_of
 from replication.links.port import LinkError
 
 if TYPE_CHECKING:
-    from exchange.rpc.access.revocation_lists import RevocationLists
+    from exchange.rpc.access.tls.revocation_lists import RevocationLists
 
 
 class _UnusableFiles(OperatorFault, LinkError):
@@ -55,11 +55,11 @@ class LinkCertificates:
         self.identity = self._files.value[0]
         self._lists: RevocationLists | None = None
         if tls.crl:
-            from exchange.rpc.access import revocation_lists as lists  # noqa: PLC0415 - takes 10 MB
+            from exchange.rpc.access.tls import revocation_lists as lists  # noqa: PLC0415 - takes 10 MB
 
             named = (
-                lists.Setting("cluster.tls.crl", tls.crl),
-                lists.Setting("cluster.tls.ca", tls.ca),
+                lists.FileSetting("cluster.tls.crl", tls.crl),
+                lists.FileSetting("cluster.tls.ca", tls.ca),
             )
             self._lists = lists.RevocationLists(*named)
             self.identity.why_refused = self._lists.why_refused
@@ -86,13 +86,13 @@ class LinkCertificates:
             "them"
         )
 
-    def _load(self) -> tuple[tuple[LinkIdentity, bytes], CertificateEnds]:
+    def _load(self) -> tuple[tuple[LinkIdentity, bytes], CertificateExpiry]:
         try:
             found = _read(self._tls, self._name, self._wires_of)
         except LinkError as error:
             raise _UnusableFiles(str(error)) from error
         certificate = read_pem("cluster.tls.cert", self._tls.cert)
-        return (found, certificate), CertificateEnds(identity_end_s(found))
+        return (found, certificate), CertificateExpiry(identity_end_s(found))
 
 
 def identity_end_s(identity: LinkIdentity) -> float:
@@ -100,7 +100,7 @@ def identity_end_s(identity: LinkIdentity) -> float:
 
     Another authority beside its own may end: the others that it signed tell that themselves.
     """
-    seen = certificate_seen(identity.server, identity.client)
+    seen = verified_certificate(identity.server, identity.client)
     if not seen:
         return 0.0
     authorities = identity.client.get_ca_certs()
@@ -122,7 +122,7 @@ def expiry_alarm(ends_s: float, now_s: float) -> str:
 
 def _read(tls: ClusterTls, name: str, wires_of: WiresOf | None) -> LinkIdentity:
     identity = LinkIdentity(Path(tls.cert), Path(tls.key), Path(tls.ca), wires_of)
-    seen = certificate_seen(identity.server, identity.client)
+    seen = verified_certificate(identity.server, identity.client)
     if seen and name not in (named := names_of(seen)):
         owner = ", ".join(sorted(named)) or "no node"
         raise OperatorFault(

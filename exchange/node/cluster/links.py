@@ -14,7 +14,7 @@ from replication.identity import ClusterPlan, PeerPlan
 from replication.links.identity import LinkIdentity
 from replication.links.port import Links
 from replication.links.tls import LinkSettings, TlsEndpoint
-from replication.raft.file import DiskFile
+from replication.raft.file import MirroredDiskFile
 from replication.raft.register import RaftRegister, RaftSettings
 from replication.register import RegisterValue
 
@@ -80,7 +80,7 @@ def raft_register(
             preferred=arbiters[0] if arbiters else "",
         ),
         links,
-        DiskFile(directory / REGISTER_FILE),
+        MirroredDiskFile(directory / REGISTER_FILE),
         on_halt=on_halt,
     )
     return register, links

@@ -24,7 +24,7 @@ log = logging.getLogger("lockstep.node")
 CHECK_PERIOD_S = 0.5
 
 
-class Members:
+class NodeList:
     """The list of cluster nodes in force on one node, reloaded from its configuration.
 
     Event loop thread only.

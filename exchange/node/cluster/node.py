@@ -28,38 +28,38 @@ from exchange.errors import InvariantViolation, OperatorFault
 from exchange.model.versions.engine_version import ENGINE_VERSION
 from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.model.wire.codec import decode_entry_head
-from exchange.native.loop import Wires, new_loop
+from exchange.native.loop import WireFactory, new_loop
 from exchange.node.cluster.clock_guard import ClockGuard
 from exchange.node.cluster.clock_watch import ClockWatch
 from exchange.node.cluster.link_certificates import LinkCertificates
 from exchange.node.cluster.links import link_settings, plan_of, raft_register
-from exchange.node.cluster.members import Members
+from exchange.node.cluster.members import NodeList
 from exchange.node.cluster.membership_recorder import MembershipRecorder
-from exchange.node.cluster.operator_actions import ClusterSteering
+from exchange.node.cluster.operator_actions import OperatorActions
 from exchange.node.cluster.snapshot_exchange import SnapshotExchange
 from exchange.node.cluster.status import ClusterStatus
 from exchange.node.cluster.vitals import report_vitals
-from exchange.node.data.node_identity import NodeFacts
+from exchange.node.data.node_identity import DurableIdentity
 from exchange.node.data.open_data import open_data
 from exchange.node.data.superseded import refuse_given_up, refuse_superseded, supersede
 from exchange.node.market.core import MarketCore
 from exchange.node.market.engine_recovery import known_committed
-from exchange.node.market.host import MarketHost, Surroundings
+from exchange.node.market.host import MarketHost, NodeEnvironment
 from exchange.node.market.path_choice import why_python_only
 from exchange.node.process.fail_stop import fail_stop
 from exchange.node.repair.restart import restart_if_damaged
 from exchange.node.repair.while_running import PeerRepair
 from exchange.sequencer.clock import monotonic_ns
 from replication.absent_register import AbsentRegister
-from replication.hooks import Hooks, ReplicationHalt
-from replication.identity import DATA, Identity, with_newest_rules
+from replication.hooks import ReplicationHalt, ReplicationHooks
+from replication.identity import DATA, ReplicaIdentity, with_newest_rules
 from replication.links.port import LinkError, Links
 from replication.links.tls import TlsEndpoint
-from replication.protocol.greeting import GENERATION_OLD, GIVEN_UP
+from replication.protocol.handshake import GENERATION_OLD, GIVEN_UP
 from replication.protocol.log_stream import SNAPSHOT_GAP_ENTRIES
-from replication.protocol.node_state import StoredFacts
+from replication.protocol.node_state import StoredReplicaState
 from replication.protocol.replica import Replica
-from replication.protocol.timing import MS, Timing
+from replication.protocol.timing import MS, ReplicationTiming
 from replication.raft.register import RaftRegister
 from replication.register import (
     REGISTER_KEY,
@@ -69,7 +69,7 @@ from replication.register import (
     SingleRegister,
 )
 from replication.repair.link import REPAIR_PURPOSE
-from replication.replicator import Lendable, Replicator
+from replication.replicator import GrantResources, Replicator
 from storage.data_directory import DataDirectory
 from storage.salvage.meta_copy import keep_meta_copy
 from storage.tail_doubt import read_doubt
@@ -102,7 +102,7 @@ class ClusterNode:
         )
         self._is_native = not why_python_only(config)
         self._data: DataDirectory | None = None
-        self._facts: NodeFacts | None = None
+        self._facts: DurableIdentity | None = None
         self._endpoint: TlsEndpoint | None = None
         self._register: ConsensusRegister | None = None
         self._register_links: Links | None = None
@@ -163,19 +163,19 @@ class ClusterNode:
         self._data = data = open_data(self.config)
         try:
             is_dr = self._cluster.kind == "dr"
-            self._facts = facts = NodeFacts(data.meta, self._cluster.generation, is_dr=is_dr)
+            self._facts = facts = DurableIdentity(data.meta, self._cluster.generation, is_dr=is_dr)
             if facts.is_promoted:
                 refuse_given_up(facts.generation, self._cluster.given_up)
             keep_meta_copy(data.path, data.meta.items())
-            wires_of = Wires if self._is_native else None
+            wires_of = WireFactory if self._is_native else None
             certificates = LinkCertificates(self._cluster.tls, self.config.node_name, wires_of)
             self._endpoint = TlsEndpoint(link_settings(self.config, certificates.identity))
             self._register = register = self._make_register(data, facts)
             self._replicator = replicator = self._make_replicator(data, facts, register)
-            self.steering = ClusterSteering(self.config, replicator, lambda: self.core, data.meta)
+            self.steering = OperatorActions(self.config, replicator, lambda: self.core, data.meta)
             links = [one for one in (self._register_links, self._endpoint_links) if one]
             self._status = status = ClusterStatus(self._cluster, replicator, links)
-            self.members = Members(
+            self.members = NodeList(
                 self.config,
                 self._endpoint,
                 lambda: replicator.status().register,
@@ -186,7 +186,7 @@ class ClusterNode:
                 self.config,
                 data,
                 replicator,
-                Surroundings(
+                NodeEnvironment(
                     cluster=self.steering,
                     endpoint_of=self._api_of,
                     describe=status.rows,
@@ -272,7 +272,7 @@ class ClusterNode:
     def _api_of(self, name: str) -> str:
         return self._cluster.api_of(name)
 
-    def _make_register(self, data: DataDirectory, facts: NodeFacts) -> ConsensusRegister:
+    def _make_register(self, data: DataDirectory, facts: DurableIdentity) -> ConsensusRegister:
         name = self.config.node_name
         if facts.is_promoted:
             return SingleRegister(data.meta, name, data.marker.cluster_id)
@@ -284,10 +284,10 @@ class ClusterNode:
         return register
 
     def _make_replicator(
-        self, data: DataDirectory, facts: NodeFacts, register: ConsensusRegister
+        self, data: DataDirectory, facts: DurableIdentity, register: ConsensusRegister
     ) -> Replicator:
         cluster, name = self._cluster, self.config.node_name
-        identity = Identity(
+        identity = ReplicaIdentity(
             cluster_id=data.marker.cluster_id,
             generation=facts.generation,
             name=name,
@@ -300,7 +300,7 @@ class ClusterNode:
         )
         plan = plan_of(cluster)
         promised = max(facts.promised, _last_epoch(data))
-        stored = StoredFacts(promised, known_committed(data))
+        stored = StoredReplicaState(promised, known_committed(data))
         replica = Replica(
             identity,
             plan,
@@ -313,14 +313,14 @@ class ClusterNode:
         )
         self._endpoint_links = self.links_endpoint.links(LOG_PURPOSE, self._log_peers())
         loops = partial(new_loop, self.config.cpu.busy_poll_us)
-        lendable = Lendable(data.journal, self._endpoint_links.wire, loops)
+        lendable = GrantResources(data.journal, self._endpoint_links.wire, loops)
         return Replicator(
             replica,
             data.journal,
             self._endpoint_links,
             register,
             SnapshotExchange(data),
-            hooks=Hooks(
+            hooks=ReplicationHooks(
                 promise=partial(self._promise, facts),
                 cut=self._cut,
                 install=self._install,
@@ -371,7 +371,7 @@ class ClusterNode:
             raise
 
     # Under the replica's lock. Without any promise, a damaged node would pass for an unused one.
-    def _promise(self, facts: NodeFacts, epoch: int) -> None:
+    def _promise(self, facts: DurableIdentity, epoch: int) -> None:
         data, is_first = self._opened(), not facts.promised
         facts.promise(epoch)
         if is_first:
@@ -426,9 +426,9 @@ def _last_epoch(data: DataDirectory) -> int:
     return decode_entry_head(journal.read(journal.last_index)).epoch
 
 
-def _timing(cluster: ClusterConfig) -> Timing:
+def _timing(cluster: ClusterConfig) -> ReplicationTiming:
     told = cluster.timings
-    return Timing(
+    return ReplicationTiming(
         heartbeat=told.heartbeat_ms * MS,
         suspect=told.suspect_ms * MS,
         link_down=told.link_down_ms * MS,

@@ -14,7 +14,7 @@ from exchange.node.data.forking import halt_fact
 from exchange.node.market.core import MarketCore
 from exchange.node_api.cluster_ports import DrCheck, DrStatus, RegisterView
 from replication.log_view import PRIMARY
-from replication.protocol.remote_copy import PROMOTION_EPOCHS
+from replication.protocol.disaster_recovery import PROMOTION_EPOCHS
 from replication.protocol.replica_status import PeerStatus
 from replication.register import OutcomeUnknown
 from replication.replicator import Replicator
@@ -28,7 +28,7 @@ REGISTER_LOOKS = 200
 """How often, and how many times, the register is looked at until it shows what was changed."""
 
 
-class ClusterSteering:
+class OperatorActions:
     """Carries out operators' cluster commands: transfer, fence, degrade and DR tests.
 
     It implements `exchange.node_api.cluster_ports.ClusterControl`.

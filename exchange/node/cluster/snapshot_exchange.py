@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 
-from replication.protocol.log_stream import SnapshotFacts
+from replication.protocol.log_stream import SnapshotDescriptor
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError, EntryNotFoundError
 from storage.snapshot_layout import decode_manifest, encode_manifest
@@ -25,14 +25,16 @@ class SnapshotExchange:
     def __init__(self, data: DataDirectory) -> None:
         self._data = data
 
-    def newest(self) -> SnapshotFacts | None:
+    def newest(self) -> SnapshotDescriptor | None:
         """The newest snapshot whose bytes are sound."""
         info, refused = self._data.snapshots.newest_sound()
         for one in refused:
             log.error("snapshot at log index %d is not given away: %s", one.log_index, one.why)
         if info is None:
             return None
-        return SnapshotFacts(info.log_index, info.chain_digest, info.chunks, encode_manifest(info))
+        return SnapshotDescriptor(
+            info.log_index, info.chain_digest, info.chunks, encode_manifest(info)
+        )
 
     def read_chunk(self, log_index: int, chunk: int) -> bytes:
         """One chunk; b"" if the snapshot was deleted meanwhile, or is damaged."""

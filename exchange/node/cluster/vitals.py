@@ -9,7 +9,7 @@ from pathlib import Path
 from exchange.node.market.alarms import DISK
 from exchange.node.market.host import MarketHost
 from replication.flush_probe import FlushProbe
-from replication.protocol.health import REPORT_NS, Vitals
+from replication.protocol.health import REPORT_NS, HealthReadings
 from replication.protocol.timing import NS_PER_S
 
 PERIOD_S = REPORT_NS / NS_PER_S
@@ -52,7 +52,9 @@ class GatewayContact:
         return self._silent_s < HEARD_S, self._excused_s <= 0
 
 
-async def report_vitals(host: MarketHost, log_path: Path, report: Callable[[Vitals], None]) -> None:
+async def report_vitals(
+    host: MarketHost, log_path: Path, report: Callable[[HealthReadings], None]
+) -> None:
     """Measure and report until cancelled."""
     probe = FlushProbe(log_path)
     contact = GatewayContact(lambda: host.core.statistics.accepted)
@@ -63,7 +65,7 @@ async def report_vitals(host: MarketHost, log_path: Path, report: Callable[[Vita
             hears, misses = contact.look(host.gateway_heartbeats, is_serving=is_serving)
             host.alarms.set("flush-probe", probe.problem)
             is_full, has_room = bool(host.alarms.text_of(DISK)), host.has_room and not probe.problem
-            report(Vitals(*probe.times.summary, is_full, has_room, hears, misses))
+            report(HealthReadings(*probe.times.summary, is_full, has_room, hears, misses))
             await asyncio.sleep(PERIOD_S)
     finally:
         probe.stop()

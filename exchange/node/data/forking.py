@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from exchange.model.command import Command, EpochStarted, Halt
 from exchange.model.store.histories import Fork, StartHistory
 from exchange.model.versions.rules_version import RULES_10
-from replication.protocol.remote_copy import LOSS_EPOCHS, PROMOTION_EPOCHS
+from replication.protocol.disaster_recovery import LOSS_EPOCHS, PROMOTION_EPOCHS
 from storage.meta import LmdbMeta
 
 HALT_KEY: Final = "halt_below_epoch"
@@ -28,7 +28,7 @@ def halt_below(meta: LmdbMeta) -> int:
     return int.from_bytes(meta.get(HALT_KEY) or b"", "little")
 
 
-class Forking(NamedTuple):
+class ForkDecision(NamedTuple):
     """Decides whether a new leadership must fork the log, after a restore or DR promotion.
 
     Attributes:

@@ -21,7 +21,7 @@ BEGUN_KEY: Final = "begun_generation"
 _U64_BYTES: Final = 8
 
 
-class NodeFacts:
+class DurableIdentity:
     """A node's durable identity in its data directory: incarnation, epoch and generation.
 
     Args:

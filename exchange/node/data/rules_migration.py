@@ -28,7 +28,7 @@ from storage.log_records import REPLAYABLE_KEY
 from storage.snapshot_layout import SnapshotInfo, describe
 
 
-class Upgrade(NamedTuple):
+class MigrationResult(NamedTuple):
     """The result of migrating a data directory from an older rules version.
 
     former_version: of the rules that it came with; "" = it had noted none.
@@ -39,7 +39,7 @@ class Upgrade(NamedTuple):
     entries: int
 
 
-def upgrade(data: DataDirectory) -> Upgrade:
+def upgrade(data: DataDirectory) -> MigrationResult:
     """Let the log of a stopped node go on behind its last entry, under the rules of this build.
 
     One that has them already is left alone. Raises StorageError; a ForeignDataError where the
@@ -48,7 +48,7 @@ def upgrade(data: DataDirectory) -> Upgrade:
     former = (data.meta.get(ENGINE_VERSION_KEY) or b"").decode()
     journal = data.journal
     if has_own_rules(data):
-        return Upgrade(former, 0)
+        return MigrationResult(former, 0)
     first, end = journal.first_index, journal.last_index + 1
     told_anew = _see_state(data) if end > 1 else None
     data.meta.put_many({REPLAYABLE_KEY: b"" if end > 1 else b"1"})
@@ -57,7 +57,7 @@ def upgrade(data: DataDirectory) -> Upgrade:
     if told_anew is not None:
         data.snapshots.replace(*told_anew)
     note_own_rules(data)
-    return Upgrade(former, end - first)
+    return MigrationResult(former, end - first)
 
 
 def _see_state(data: DataDirectory) -> tuple[SnapshotInfo, bytes] | None:

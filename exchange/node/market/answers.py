@@ -5,26 +5,26 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from exchange.feeds.index.retired import RETIRED_RETRIES, RetiredWork
+from exchange.feeds.index.retired import RETIRED_RETRIES, RetiredLookup
 from exchange.model.batches.batch import EventBatch, Outcome
-from exchange.sequencer.applier import Applied
+from exchange.sequencer.applier import AppliedEntry
 from exchange.sequencer.submission import Submission
 
 
-class Answers:
+class OutcomeDispatcher:
     """Gives each submission of an applied log entry its outcome.
 
     Answers at once, except for retries about retired orders, which wait for the event index.
     """
 
     def __init__(
-        self, retired: Callable[[], RetiredWork], on_fault: Callable[[BaseException], None]
+        self, retired: Callable[[], RetiredLookup], on_fault: Callable[[BaseException], None]
     ) -> None:
         self._retired = retired
         self._on_fault = on_fault
         self._tasks: set[asyncio.Task[None]] = set()
 
-    def answer(self, applied: Applied) -> None:
+    def answer(self, applied: AppliedEntry) -> None:
         """Answer the submissions of an entry. Event loop thread."""
         batch = applied.batch
         has_retries = batch.kinds & RETIRED_RETRIES.mask

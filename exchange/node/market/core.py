@@ -27,7 +27,7 @@ from typing import Any, NamedTuple, TypeVar
 from exchange.engine.capture import Captured, SnapshotBytes
 from exchange.engine.port import Engine
 from exchange.errors import ClientFault, ExchangeError, NotLeader, NotServing
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.index.history_range import RangeDigest, range_digest
 from exchange.feeds.projections import Projections
 from exchange.feeds.readers.subscription import HistoryGone
@@ -47,12 +47,12 @@ from exchange.model.versions.rules_version import RULES_9, RULES_10
 from exchange.model.wire.codec import decode_entry_head, encode_command
 from exchange.node.market.active_rules import ActiveRules
 from exchange.node.market.alarms import FAIRNESS, Alarms
-from exchange.node.market.answers import Answers
+from exchange.node.market.answers import OutcomeDispatcher
 from exchange.node.market.busy_poll import BusyPoll
-from exchange.node.market.deferred_feeds import LateFold, Run, Totals, runs_of
+from exchange.node.market.deferred_feeds import DeferredFeeds, DeferredTotals, Run, runs_of
 from exchange.node.market.entry_traces import EntryTraces
-from exchange.node.market.gates import Gates
-from exchange.node.market.inbox import Inbox
+from exchange.node.market.gates import AdmissionGates
+from exchange.node.market.inbox import CallbackQueue
 from exchange.node.market.leadership import Leadership
 from exchange.node.market.member_rates import MemberRates, metered
 from exchange.node.market.memory_gate import MemoryGate
@@ -65,11 +65,11 @@ from exchange.node_api.ouch.connection import RUN
 from exchange.node_api.servicers.cluster.latency_servicer import fairness_of
 from exchange.rpc.access.access_log import with_origin, with_origins
 from exchange.rpc.ports import DigestResult, EventRange, NodeStatus, Orders, SnapshotResult
-from exchange.sequencer.applier import Applied
-from exchange.sequencer.committer import Committer, Handover
+from exchange.sequencer.applier import AppliedEntry
+from exchange.sequencer.committer import Committer, CommitterCallbacks
 from exchange.sequencer.latency import Latencies
 from exchange.sequencer.ports import PRIMARY, Clock, LogView, ReplicatedLog
-from exchange.sequencer.sequencer import Bounds, Sequencer
+from exchange.sequencer.sequencer import QueueLimits, Sequencer
 from exchange.sequencer.submission import Submission, lowers_risk
 
 T = TypeVar("T")
@@ -84,7 +84,7 @@ CLOCK_CORRECTION_NS = 5_000_000_000
 """A clock that is set back by less is waited for without a word."""
 
 
-class Identity(NamedTuple):
+class NodeIdentity(NamedTuple):
     """A node's cluster id and name; `endpoint_of` gives HOST:PORT of a node's API by its name."""
 
     cluster_id: str
@@ -92,7 +92,7 @@ class Identity(NamedTuple):
     endpoint_of: Callable[[str], str] = lambda _: ""
 
 
-class Parts(NamedTuple):
+class MarketComponents(NamedTuple):
     """The components from which a node's market is built: engine, log, stores and limits.
 
     The engine stands at what is known to be committed.
@@ -104,8 +104,8 @@ class Parts(NamedTuple):
     engine: Engine
     log: ReplicatedLog
     clock: Clock
-    history: History[Any]
-    bounds: Bounds
+    history: EventIndex[Any]
+    bounds: QueueLimits
     alarms: Alarms
     member_rate: int = 0
     rules: ActiveRules | None = None
@@ -139,8 +139,8 @@ class MarketCore:
 
     def __init__(
         self,
-        identity: Identity,
-        parts: Parts,
+        identity: NodeIdentity,
+        parts: MarketComponents,
         *,
         store_snapshot: Callable[[int, int, SnapshotBytes], SnapshotResult],
         on_fault: Callable[[BaseException], None],
@@ -178,8 +178,8 @@ class MarketCore:
         self.leadership = Leadership(parts.log, identity.endpoint_of)
         self._sessions = SessionEnds()
         self._loop = asyncio.get_running_loop()
-        self._late = LateFold(self._fold, on_fault)
-        self._answers = Answers(lambda: self.feeds.retired, on_fault)
+        self._late = DeferredFeeds(self._fold, on_fault)
+        self._answers = OutcomeDispatcher(lambda: self.feeds.retired, on_fault)
         self._queries = ThreadPoolExecutor(2, "query")
         self._clock = parts.clock
         self._sequencer = sequencer = Sequencer(
@@ -191,11 +191,11 @@ class MarketCore:
         self._latencies = Latencies()
         self._statistics = Statistics()
         self._statistics.load(parts.engine)
-        self._totals = Totals(self._ledger, self._statistics, self._latencies, on_fault)
+        self._totals = DeferredTotals(self._ledger, self._statistics, self._latencies, on_fault)
         self.traces: EntryTraces | None = None
         self.on_batch: Callable[[EventBatch], None] | None = None
         self._busy_poll = BusyPoll(parts.busy_poll_us) if parts.busy_poll_us else None
-        self._inbox = Inbox()
+        self._inbox = CallbackQueue()
         self._set_up_admission(parts)
         self._follow_fairness()
         self._committer = Committer(
@@ -203,13 +203,13 @@ class MarketCore:
             log=parts.log,
             engine=parts.engine,
             clock=parts.clock,
-            to=Handover(self._hand_over, self._abandon, self._follow, on_fault),
+            to=CommitterCallbacks(self._hand_over, self._abandon, self._follow, on_fault),
             first_of_epoch=self._first_of_epoch,
             native=self.native,
         )
 
-    def _set_up_admission(self, parts: Parts) -> None:
-        self._gates = Gates(
+    def _set_up_admission(self, parts: MarketComponents) -> None:
+        self._gates = AdmissionGates(
             leadership=self.leadership,
             memory=self.memory,
             alarms=self.alarms,
@@ -226,7 +226,7 @@ class MarketCore:
         self._rates = MemberRates(parts.member_rate, self.directory, charge)
         self.alarms.on_raised = self._review
 
-    def _native_path(self, parts: Parts) -> NativePath:
+    def _native_path(self, parts: MarketComponents) -> NativePath:
         bounds, rate = parts.bounds, parts.member_rate
         settings = MarketSettings(
             bounds.entry_commands,
@@ -498,7 +498,7 @@ class MarketCore:
         if self.role == PRIMARY and not self._committer.why_no_grant():
             self._committer.look_again()
 
-    def _deliver_native(self, run: list[Applied]) -> None:
+    def _deliver_native(self, run: list[AppliedEntry]) -> None:
         self._native_ts_ns = run[-1].draft.ts_ns
         self.commands_by_path["native"] += sum(applied.draft.command_count for applied in run)
         self._log.catch_up()
@@ -506,9 +506,9 @@ class MarketCore:
         self._deliver(run)
 
     # One of the committer's threads at a time.
-    def _hand_over(self, entries: list[Applied]) -> None:
+    def _hand_over(self, entries: list[AppliedEntry]) -> None:
         for applied in entries:
-            if len(applied.batch.raw) >= Totals.BYTES:
+            if len(applied.batch.raw) >= DeferredTotals.BYTES:
                 _ = applied.batch.overview  # here its bytes are cached, and the event loop goes on
             if applied.draft.submissions:
                 self.commands_by_path["python"] += applied.draft.command_count
@@ -545,7 +545,7 @@ class MarketCore:
             b"".join(records), len(records), lambda _: self.leadership.opened(epoch), nothing
         )
 
-    def _deliver(self, entries: list[Applied]) -> None:
+    def _deliver(self, entries: list[AppliedEntry]) -> None:
         try:
             for run in runs_of(entries):
                 self._deliver_run(run)

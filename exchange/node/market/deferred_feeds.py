@@ -21,29 +21,31 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.store.histories import HistoryStarted
 from exchange.model.wire.codec import join_batches
-from exchange.sequencer.applier import Applied
+from exchange.sequencer.applier import AppliedEntry
 from exchange.sequencer.latency import Latencies
 
 _FORK = kinds_of(HistoryStarted)
 _RARE = ~ORDER_FLOW.mask
 
-Run = list[Applied]
+Run = list[AppliedEntry]
 """One entry, or several small ones of mere order flow for which nobody here waits."""
 
 
-def runs_of(entries: list[Applied]) -> Iterator[Run]:
+def runs_of(entries: list[AppliedEntry]) -> Iterator[Run]:
     """Divide consecutive entries. A run costs the event loop little more than one entry."""
     for is_alone, group in groupby(entries, _stands_alone):
         run = list(group)
         yield from ([one] for one in run) if is_alone else [run]
 
 
-def _stands_alone(one: Applied) -> bool:
+def _stands_alone(one: AppliedEntry) -> bool:
     batch = one.batch
-    return bool(one.draft.submissions or len(batch.raw) >= Totals.BYTES or batch.kinds & _RARE)
+    return bool(
+        one.draft.submissions or len(batch.raw) >= DeferredTotals.BYTES or batch.kinds & _RARE
+    )
 
 
-class LateFold:
+class DeferredFeeds:
     """Queues applied entries for the feeds, so that answers to orders go out first.
 
     It is made on the event loop thread.
@@ -80,7 +82,7 @@ class LateFold:
             self._on_fault(error)
 
 
-class Totals:
+class DeferredTotals:
     """Updates the ledger, statistics and latencies from applied entries, in batches.
 
     They fold many small entries at once, which costs little more than one: at the latest after
@@ -100,7 +102,7 @@ class Totals:
     ) -> None:
         self._ledger, self._statistics, self._latencies = ledger, statistics, latencies
         self._on_fault = on_fault
-        self._waiting: list[Applied] = []
+        self._waiting: list[AppliedEntry] = []
         self._bytes = 0
         self._is_timed = False
         self._loop = asyncio.get_running_loop()

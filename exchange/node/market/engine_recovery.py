@@ -8,7 +8,7 @@ from typing import Any
 from exchange.engine.build import AUTO, EXTENSION, build_engine
 from exchange.engine.port import Engine
 from exchange.errors import check
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.model.batches.batch import EventBatch
 from exchange.native.built_from import why_absent
 from exchange.sequencer.recovery import RecoveryReport, recover
@@ -45,7 +45,7 @@ def _start_of_rebuild(data: DataDirectory, oldest: int, newest: int) -> int:
 
 
 def recover_engine(
-    implementation: str, data: DataDirectory, history: History[Any], committed: int
+    implementation: str, data: DataDirectory, history: EventIndex[Any], committed: int
 ) -> tuple[Engine, RecoveryReport]:
     """Make an engine and bring it, and `history`, to entry `committed`.
 

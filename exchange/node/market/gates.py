@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from exchange.errors import Overloaded
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.refdata.directory import Directory
 from exchange.node.market.alarms import DISK, FAIRNESS, Alarms
 from exchange.node.market.copy_gate import CopyGate
@@ -27,7 +27,7 @@ NO_ROOM = (
 """What members read too; the alarm tells operators where and what to do."""
 
 
-class Gate(NamedTuple):
+class AdmissionGate(NamedTuple):
     """One admission check that can refuse commands before the log, such as a full disk.
 
     `check` gets the member, the commands and their count, and raises if it refuses them.
@@ -38,7 +38,7 @@ class Gate(NamedTuple):
     check: Callable[[int, bytes, int], None] = lambda *_: None
 
 
-class Gates:
+class AdmissionGates:
     """All admission checks of one market. `closed` may be called on any thread."""
 
     def __init__(
@@ -48,7 +48,7 @@ class Gates:
         memory: MemoryGate,
         alarms: Alarms,
         directory: Directory,
-        history: History[Any],
+        history: EventIndex[Any],
         delays: DelayLine,
         is_traced: Callable[[], bool],
     ) -> None:
@@ -69,14 +69,18 @@ class Gates:
         self.copy = copy = CopyGate(directory)
         copy.follow()
         self._all = (
-            Gate("no lease", leadership.refuses_commands, lambda *_: leadership.refuse_commands()),
-            Gate("the mirror has yet to copy", copy.is_closed, copy.admit),
-            Gate("memory is full", lambda: memory.is_closed, memory.admit),
-            Gate("the disk is nearly full", lambda: alarms.text_of(DISK), disk),
-            Gate("unreadable fairness settings", lambda: alarms.text_of(FAIRNESS), fairness),
-            Gate("the event index is behind", lambda: history.is_behind, index),
-            Gate("fairness delays", lambda: delays.is_on),
-            Gate("order tracing", is_traced),
+            AdmissionGate(
+                "no lease", leadership.refuses_commands, lambda *_: leadership.refuse_commands()
+            ),
+            AdmissionGate("the mirror has yet to copy", copy.is_closed, copy.admit),
+            AdmissionGate("memory is full", lambda: memory.is_closed, memory.admit),
+            AdmissionGate("the disk is nearly full", lambda: alarms.text_of(DISK), disk),
+            AdmissionGate(
+                "unreadable fairness settings", lambda: alarms.text_of(FAIRNESS), fairness
+            ),
+            AdmissionGate("the event index is behind", lambda: history.is_behind, index),
+            AdmissionGate("fairness delays", lambda: delays.is_on),
+            AdmissionGate("order tracing", is_traced),
         )
 
     def closed(self) -> str:

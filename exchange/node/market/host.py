@@ -27,7 +27,7 @@ from exchange.config.node_config import BACKDATE_VARIABLE, NodeConfig, Retention
 from exchange.engine.capture import SnapshotBytes
 from exchange.engine.port import Engine, digest_of
 from exchange.errors import InvariantViolation, NotServing
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.refdata.records import alarm_text
 from exchange.files.disk_forecast import DiskForecast
 from exchange.model.layout import CodecError
@@ -37,12 +37,12 @@ from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import NEWEST_RULES, RULES_8
 from exchange.model.wire.codec import decode_entry_head
 from exchange.node.archive_replay import ArchiveReplays
-from exchange.node.data.forking import Forking, halt_below
+from exchange.node.data.forking import ForkDecision, halt_below
 from exchange.node.data.open_data import note_own_rules
 from exchange.node.market.active_rules import ActiveRules
 from exchange.node.market.alarms import DISK, Alarms
 from exchange.node.market.capacity import CapacityWatch
-from exchange.node.market.core import Identity, MarketCore, Parts
+from exchange.node.market.core import MarketComponents, MarketCore, NodeIdentity
 from exchange.node.market.engine_recovery import known_committed, recover_engine
 from exchange.node.market.entry_traces import EntryTraces
 from exchange.node.market.fence_watch import watch_fences
@@ -53,20 +53,20 @@ from exchange.node.market.snapshot_pace import SnapshotPace, usual_commands
 from exchange.node.market.telemetry import CoreCollector, serve_node_metrics
 from exchange.node.market.valuation_watch import watch_valuations
 from exchange.node.process.clock_health import ClockHealth
-from exchange.node.repair.scrub import Scrub
+from exchange.node.repair.scrub import Scrubber
 from exchange.node_api.cluster_ports import ClusterControl
 from exchange.node_api.ouch.connection import commands_per_turn
-from exchange.node_api.server import GatewayServer
+from exchange.node_api.server import NodeApiServer
 from exchange.node_api.servicers.runtime.runtime_servicer import consumer_positions
 from exchange.rpc.access.access_gaps import GapMarker
-from exchange.rpc.access.access_log import Origin
-from exchange.rpc.access.credentials import Credentials
+from exchange.rpc.access.access_log import RequestOrigin
+from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.access.principal import Principal
 from exchange.rpc.ports import NodeStatus, SnapshotResult
 from exchange.sequencer.clock import FOLLOW_NS, BackdatedClock, BentClock, SystemClock
 from exchange.sequencer.ports import PRIMARY, Clock, ReplicatedLog
 from exchange.sequencer.recovery import RecoveryReport
-from exchange.sequencer.sequencer import Bounds
+from exchange.sequencer.sequencer import QueueLimits
 from exchange.suspension import SuspendWatch
 from storage.data_directory import DataDirectory
 from storage.errors import DiskFaultError, StorageError
@@ -92,7 +92,7 @@ LEASE_HELD_S = 0.2
 """How late, at most, health learns that a lease was given up before its time."""
 
 
-class Surroundings(NamedTuple):
+class NodeEnvironment(NamedTuple):
     """What a node's market needs from the rest of the node: cluster control, peers, status.
 
     Attributes:
@@ -128,13 +128,13 @@ class MarketHost:
         config: NodeConfig,
         data: DataDirectory,
         replicated: ReplicatedLog,
-        around: Surroundings,
+        around: NodeEnvironment,
     ) -> None:
         self.config = config
         self.recovery: RecoveryReport | None = None
         self.alarms = Alarms()
         self.has_room = False
-        self.scrub = Scrub(config.scrub, data, self.alarms.set, self._renew_snapshot)
+        self.scrub = Scrubber(config.scrub, data, self.alarms.set, self._renew_snapshot)
         self._data = data
         self._log = replicated
         self._around = around
@@ -150,8 +150,8 @@ class MarketHost:
         self._pruner: Pruner | None = None
         self._since_s = 0.0
         self._gaps: GapMarker | None = None
-        self._credentials: Credentials | None = None
-        self._server: GatewayServer | None = None
+        self._credentials: NodeCredentials | None = None
+        self._server: NodeApiServer | None = None
         self._metrics: asyncio.Server | None = None
         self._tasks: list[asyncio.Task[None]] = []
 
@@ -188,14 +188,14 @@ class MarketHost:
             make_room()
         why_python = why_python_only(self.config)
         log.info("order path: %s", f"python, because {why_python}" if why_python else "native")
-        history = History(data.events, EventBatchRecord, self._around.on_fault)
+        history = EventIndex(data.events, EventBatchRecord, self._around.on_fault)
         committed = max(self._log.committed_index, known_committed(data))
         engine, report = await asyncio.to_thread(
             recover_engine, self.config.engine, data, history, committed
         )
         self.recovery, self._since_s = report, _oldest_time_s(data)
         limits, cluster = self.config.limits, self.config.cluster
-        bounds = Bounds(
+        bounds = QueueLimits(
             entry_commands=limits.entry_commands,
             entry_bytes=limits.entry_bytes,
             pending_commands=limits.pending_commands,
@@ -207,8 +207,8 @@ class MarketHost:
             each_day=self.config.retention != RetentionConfig(),
         )
         self._core = core = MarketCore(
-            Identity(data.marker.cluster_id, name, self._around.endpoint_of),
-            Parts(
+            NodeIdentity(data.marker.cluster_id, name, self._around.endpoint_of),
+            MarketComponents(
                 engine,
                 self._log,
                 _stamping(self.clock),
@@ -218,7 +218,7 @@ class MarketHost:
                 self.config.member_rate(),
                 self._active_rules(engine),
                 self.config.cpu.busy_poll_us,
-                Forking(
+                ForkDecision(
                     partial(halt_below, data.meta), cluster.given_up if cluster else 0
                 ).first_commands,
                 why_python_only=why_python,
@@ -250,11 +250,11 @@ class MarketHost:
 
     async def _serve(self, core: MarketCore, capacity: CapacityWatch) -> None:
         # Once: what somebody spoiled in the files since would end the node, and is only an alarm.
-        self._credentials = self._credentials or Credentials(self.config)
+        self._credentials = self._credentials or NodeCredentials(self.config)
         access_log, owner = self._credentials.access_log, f"node {self.config.node_name}"
         self._gaps = GapMarker(self._data.path / "access.unread", access_log, owner)
         await asyncio.to_thread(self._gaps.open)
-        self._server = GatewayServer(
+        self._server = NodeApiServer(
             core,
             self.config,
             cluster=self._around.cluster,
@@ -351,7 +351,7 @@ class MarketHost:
             return False
         return True
 
-    def _start_pruner(self, history: History[EventBatchRecord]) -> None:
+    def _start_pruner(self, history: EventIndex[EventBatchRecord]) -> None:
         self._pruner = Pruner(
             self.config.retention,
             self._data,
@@ -414,8 +414,8 @@ class MarketHost:
             return self.core.status()[0].in_sync
         return self.core.leadership.may_read
 
-    async def _watch_clock(self, credentials: Credentials) -> None:
-        origin = Origin(
+    async def _watch_clock(self, credentials: NodeCredentials) -> None:
+        origin = RequestOrigin(
             credentials.access_log, Principal(), "", f"clock of {self.config.node_name}"
         )
         await self._clock_health.watch(self.alarms.set, partial(origin.record, "clock"))

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 T = TypeVar("T")
 
 
-class Inbox:
+class CallbackQueue:
     """Passes callbacks from the committer's threads to the event loop, in order.
 
     It is made on the event loop thread.

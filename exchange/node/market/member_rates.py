@@ -32,7 +32,7 @@ def metered(body: bytes, count: int) -> int:
     return body[RECORD_HEAD_SIZE] if body[2:3] == _LIST else count
 
 
-class Meters:
+class RateMeters:
     """Rate limit meters: for each, the time up to which its sent commands have used the rate."""
 
     def __init__(self) -> None:
@@ -52,7 +52,7 @@ class MemberRates:
     Args:
         rate: commands a second of one member; 0 = any number.
         directory: their names, for the operator who reads the log.
-        charge: the native loop's twin of `Meters.charge`, if the node has one.
+        charge: the native loop's twin of `RateMeters.charge`, if the node has one.
     """
 
     def __init__(
@@ -64,7 +64,7 @@ class MemberRates:
         self._rate = rate
         self._directory = directory
         self._warn_at_s: dict[int, float] = {}
-        self._charge = charge or Meters().charge
+        self._charge = charge or RateMeters().charge
 
     def take(
         self,

@@ -15,13 +15,13 @@ from exchange.engine.port import Engine
 from exchange.errors import ExchangeError
 from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.native.loop import LOOP, new_loop
-from exchange.node.market.inbox import Inbox
+from exchange.node.market.inbox import CallbackQueue
 from exchange.node.market.member_rates import BURST_S
 from exchange.node_api.ouch import reports
-from exchange.rpc.access.access_log import Origin, record_rows
+from exchange.rpc.access.access_log import RequestOrigin, record_rows
 from exchange.rpc.ports import LentSession, Links
-from exchange.sequencer.applier import Applied
-from exchange.sequencer.granted import Granted
+from exchange.sequencer.applier import AppliedEntry
+from exchange.sequencer.granted import GrantSubmissions
 from exchange.sequencer.latency import BOUNDS_NS
 from exchange.sequencer.submission import Submission
 
@@ -61,7 +61,7 @@ class CoreCalls(NamedTuple):
         look_again: has the committer consider a grant.
     """
 
-    deliver: Callable[[list[Applied]], None]
+    deliver: Callable[[list[AppliedEntry]], None]
     closed_gate: Callable[[], str]
     has_subscribers: Callable[[], bool]
     look_again: Callable[[], None]
@@ -75,13 +75,18 @@ class NativePath:
     """
 
     def __init__(
-        self, engine: Engine, settings: MarketSettings, inbox: Inbox, core: CoreCalls, poll_us: int
+        self,
+        engine: Engine,
+        settings: MarketSettings,
+        inbox: CallbackQueue,
+        core: CoreCalls,
+        poll_us: int,
     ) -> None:
         self.market = LOOP.MarketContext()
         self.market.open(engine, settings)
         self._inbox, self._core, self._poll_us = inbox, core, poll_us
         self._loop = asyncio.get_running_loop()
-        self._granted: Granted | None = None
+        self._granted: GrantSubmissions | None = None
         self._lent: dict[int, LentSession] = {}
         self._awaiting: dict[int, LentSession] = {}  # returned with commands in the next entry
         self._page_timer: asyncio.TimerHandle | None = None
@@ -98,11 +103,11 @@ class NativePath:
         """The driver of the next grant. Raises OSError."""
         return new_loop(self._poll_us)
 
-    def begun(self, granted: Granted) -> None:
+    def begun(self, granted: GrantSubmissions) -> None:
         """Read its ring after the entries delivered so far."""
         self._inbox.put(self._begin, granted)
 
-    def ended(self, granted: Granted) -> None:
+    def ended(self, granted: GrantSubmissions) -> None:
         """Read the rest of its ring before the entries that are delivered next."""
         self._inbox.put(self._end, granted)
 
@@ -168,13 +173,13 @@ class NativePath:
         """After the committer has stopped."""
         self._review_timer.cancel()
 
-    def _begin(self, granted: Granted) -> None:
+    def _begin(self, granted: GrantSubmissions) -> None:
         self._granted = granted
         self._loop.add_reader(granted.loop.ring_fd(), self.catch_up)
         self.serve(self.links)
         self.review()
 
-    def _end(self, granted: Granted) -> None:
+    def _end(self, granted: GrantSubmissions) -> None:
         self.catch_up()
         self._loop.remove_reader(granted.loop.ring_fd())
         self._granted = None
@@ -192,10 +197,10 @@ class NativePath:
             self._granted.set_clock()
             self.review()
 
-    def _deliver(self, granted: Granted, page: Page) -> None:
+    def _deliver(self, granted: GrantSubmissions, page: Page) -> None:
         rows, returned, packets, origins = page
         entries = [
-            Applied(granted.answered(draft), EventBatch(raw), digest, rules_version)
+            AppliedEntry(granted.answered(draft), EventBatch(raw), digest, rules_version)
             for draft, raw, digest, rules_version in rows
         ]
         record_rows(origins, self._origin_of)
@@ -212,7 +217,7 @@ class NativePath:
                 one.settled(None)
         self._deliver_run(entries[start:])
 
-    def _deliver_run(self, entries: list[Applied]) -> None:
+    def _deliver_run(self, entries: list[AppliedEntry]) -> None:
         if entries:
             self._core.deliver(entries)
             self._settle(None)
@@ -221,6 +226,6 @@ class NativePath:
         while self._awaiting:
             self._awaiting.popitem()[1].settled(error)
 
-    def _origin_of(self, session_id: int) -> Origin:
-        origin: Origin = (self._lent.get(session_id) or self._awaiting[session_id]).origin
+    def _origin_of(self, session_id: int) -> RequestOrigin:
+        origin: RequestOrigin = (self._lent.get(session_id) or self._awaiting[session_id]).origin
         return origin

@@ -20,7 +20,7 @@ from typing import Any, Final, ParamSpec, TypeVar
 
 from exchange.cancellation import cancel_until_done
 from exchange.config.node_config import RetentionConfig
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.node.data.retention import first_kept, held_for_consumers
 from exchange.sequencer.ports import ReplicatedLog
@@ -79,7 +79,7 @@ class Pruner:
         limits: RetentionConfig,
         data: DataDirectory,
         replicated: ReplicatedLog,
-        history: History[Any],
+        history: EventIndex[Any],
         *,
         alarm: Callable[[str], None],
         on_fault: Callable[[BaseException], None],

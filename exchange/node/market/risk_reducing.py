@@ -24,8 +24,8 @@ from exchange.model.store.namespaces import (
 )
 from exchange.model.store.record_store import DeleteRecord, PutRecord
 from exchange.model.wire.codec import decode_command, decode_command_record, split_commands
+from exchange.rpc.access.accounts.kyc_status import BLOCKING, KycRecord
 from exchange.rpc.access.identities import Credential, User
-from exchange.rpc.access.kyc_status import BLOCKING, Gate
 from exchange.rpc.access.permissions import STAFF_ROLES
 
 _ALWAYS = LOWERS_RISK | {CommandKind.RESTRICT, CommandKind.SESSION_OPENED}
@@ -74,7 +74,7 @@ def _serves_a_stop(put: PutRecord, records: Records) -> bool:
     if put.namespace == USERS:
         return decode_record(*record, User).disabled
     if put.namespace == GATES:
-        return decode_record(*record, Gate).status in BLOCKING
+        return decode_record(*record, KycRecord).status in BLOCKING
     if put.namespace == ASSETS:
         old = records.decoded(ASSETS, put.key, AssetTerms)
         return decode_record(*record, AssetTerms).only_pauses(old)

@@ -35,7 +35,7 @@ NONE_TAKEN = (
 T = TypeVar("T")
 
 
-class Query(Protocol):
+class EngineQuery(Protocol):
     """Runs a function on the engine between two entries, off the event loop thread."""
 
     async def __call__(self, read: Callable[[Engine], T]) -> T:
@@ -46,7 +46,7 @@ class SnapshotTaker:
     """Takes and stores snapshots of a running engine, one at a time; `stop` ends it.
 
     Args:
-        query: see `Query`.
+        query: see `EngineQuery`.
         settle: returns once the event index holds what was delivered before.
         store: stores (log_index, next_event_seq, payload); runs on a thread of its own.
         pace: is told of each that is taken.
@@ -57,7 +57,7 @@ class SnapshotTaker:
     def __init__(
         self,
         *,
-        query: Query,
+        query: EngineQuery,
         settle: Callable[[], Awaitable[None]],
         store: Callable[[int, int, SnapshotBytes], SnapshotResult],
         pace: SnapshotPace,
@@ -193,7 +193,7 @@ def _digest_and_release(found: Captured) -> bytes:
     return digest
 
 
-class _Begun(NamedTuple):
+class _PendingSnapshot(NamedTuple):
     """An engine snapshot in progress, and how long the engine was paused for it."""
 
     capture: Capture
@@ -201,13 +201,13 @@ class _Begun(NamedTuple):
     stood_still_s: float
 
 
-def _begin(engine: Engine) -> _Begun:
+def _begin(engine: Engine) -> _PendingSnapshot:
     began = time.perf_counter()
     capture = engine.begin_snapshot()
-    return _Begun(capture, engine.events_digest(), time.perf_counter() - began)
+    return _PendingSnapshot(capture, engine.events_digest(), time.perf_counter() - began)
 
 
-def _hold(engine: Engine) -> _Begun:
+def _hold(engine: Engine) -> _PendingSnapshot:
     began = time.perf_counter()
     held = HeldCapture(engine.applied_index, engine.next_event_seq, engine.snapshot())
-    return _Begun(held, engine.events_digest(), time.perf_counter() - began)
+    return _PendingSnapshot(held, engine.events_digest(), time.perf_counter() - began)

@@ -16,7 +16,7 @@ from prometheus_client.registry import Collector
 from exchange.config.node_config import NodeConfig
 from exchange.files.disk_forecast import DiskForecast
 from exchange.node.market.alarms import Alarms
-from exchange.rpc.access.credentials import Credentials
+from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.ports import NodeStatus
 from exchange.rpc.scrape import serve_metrics
 from exchange.sequencer.latency import BOUNDS_NS, Latencies
@@ -176,7 +176,7 @@ async def serve_node_metrics(
     collector: Collector,
     alarms: Alarms,
     is_ready: Callable[[], bool],
-    credentials: Credentials,
+    credentials: NodeCredentials,
 ) -> asyncio.Server | None:
     """Listen on `metrics_listen`, if it is set. Raises OperatorFault."""
     if not config.metrics_listen:

@@ -12,7 +12,7 @@ import msgspec
 
 from exchange.model.wire.codec import decode_entry_head
 from exchange.node.data.node_identity import is_of_cluster
-from replication.protocol.remote_copy import LOSS_EPOCHS
+from replication.protocol.disaster_recovery import LOSS_EPOCHS
 from replication.register import REGISTER_KEY, SingleRegister
 from replication.repair.directory import DirectoryRepair
 from storage.data_directory import DataDirectory
@@ -26,7 +26,7 @@ from storage.tail_doubt import TailDoubt, add_doubt, clear_doubt, read_doubt
 log = logging.getLogger("lockstep.node")
 
 
-class Outcome(NamedTuple):
+class AcceptedLoss(NamedTuple):
     """The result of giving up log entries that have no good copy.
 
     `last_damaged` is an old entry that stays unreadable but that no start needs, or 0.
@@ -51,7 +51,7 @@ def settle_doubt_alone(data: DataDirectory) -> None:
         keep_meta_copy(data.path, data.meta.items())
 
 
-def accept_loss(path: Path, confirm: Callable[[str], None]) -> Outcome:
+def accept_loss(path: Path, confirm: Callable[[str], None]) -> AcceptedLoss:
     """Let a stopped node lead with what it can replay.
 
     If entries may be lost, its next leadership starts a new history under a halt, as after a
@@ -81,7 +81,7 @@ def accept_loss(path: Path, confirm: Callable[[str], None]) -> Outcome:
     with DataDirectory.open(path, create=False) as data:
         if may_have_lost := read_doubt(data.meta) is not None:
             _fork(data)
-        return Outcome(data.journal.last_index, may_have_lost, last_hole(data.meta))
+        return AcceptedLoss(data.journal.last_index, may_have_lost, last_hole(data.meta))
 
 
 def _fork(data: DataDirectory) -> None:

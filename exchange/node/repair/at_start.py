@@ -13,7 +13,7 @@ from exchange.config.node_config import NodeConfig
 from exchange.errors import OperatorFault
 from exchange.node.cluster.link_certificates import LinkCertificates
 from exchange.node.cluster.links import cluster_of, link_settings, raft_register
-from exchange.node.data.node_identity import NodeFacts
+from exchange.node.data.node_identity import DurableIdentity
 from exchange.node.data.superseded import refuse_superseded
 from exchange.node.repair.restart import request_repair
 from replication.links.port import LinkError
@@ -80,7 +80,9 @@ def _repair_from_peers(
     repair = DirectoryRepair(path, config.cluster_id, cluster.generation, config.encryption.key)
     stack.enter_context(closing(repair))
     if repair.log is not None:
-        NodeFacts(repair.log.meta, cluster.generation, is_dr=cluster.kind == "dr")  # may refuse
+        DurableIdentity(
+            repair.log.meta, cluster.generation, is_dr=cluster.kind == "dr"
+        )  # may refuse
     if not repair.is_whole:
         _ask_peers(repair, _connect(config, stack, repair), is_stopping)
 

@@ -25,7 +25,7 @@ from storage.log_records import last_hole
 from storage.pages import DATA_FILE
 from storage.segment import ARCHIVE, QUARANTINE
 from storage.tail_doubt import DOUBT_KEY
-from storage.verify_content import Fault
+from storage.verify_content import StorageFault
 
 if TYPE_CHECKING:
     from prometheus_client.metrics_core import Metric
@@ -35,7 +35,7 @@ LOOK_PERIOD_S: Final = 0.5
 _CRASHES: Final = {-signal.SIGSEGV, -signal.SIGBUS, -signal.SIGABRT}
 
 
-class Scrub:
+class Scrubber:
     """Runs the background check of a node's stored data, and tracks the damage that it finds.
 
     Event loop thread only.
@@ -157,17 +157,17 @@ class Scrub:
             self.needs_restart = damage
 
     # Returns one fault for each file whose damage the running node cannot repair.
-    async def _one_pass(self) -> list[Fault]:
+    async def _one_pass(self) -> list[StorageFault]:
         path = str(self._data.path)
         child = await asyncio.create_subprocess_exec(
             *(sys.executable, "-P", "-m", "storage.scrub", path, str(self._config.cpu_percent)),
             env=child_environment(),
             stdout=asyncio.subprocess.PIPE,
         )
-        faults: dict[str, Fault] = {}
+        faults: dict[str, StorageFault] = {}
         try:
             while child.stdout and (line := await child.stdout.readline()):
-                fault = Fault(**json.loads(line))
+                fault = StorageFault(**json.loads(line))
                 if not fault.file:  # a key is out of reach, for example
                     raise OSError(fault.what)
                 if not self._queue_repair(fault):
@@ -177,12 +177,12 @@ class Scrub:
             if child.returncode is None:
                 child.kill()
         if status in _CRASHES:
-            faults[path] = Fault(path, "", "", "a damaged page crashed the check", "")
+            faults[path] = StorageFault(path, "", "", "a damaged page crashed the check", "")
         elif status and not any(Path(file).name == DATA_FILE for file in faults):
             raise OSError(f"the check ended with status {status}; the node's log has its output")
         return list(faults.values())
 
-    def _queue_repair(self, fault: Fault) -> bool:
+    def _queue_repair(self, fault: StorageFault) -> bool:
         journal = self._data.journal
         if fault.key == DOUBT_KEY:  # replication settles it
             return True

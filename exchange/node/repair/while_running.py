@@ -15,12 +15,12 @@ from msgspec.structs import replace
 from exchange.cancellation import TaskGroup
 from exchange.node.repair.history import record_repair
 from exchange.node.repair.restart import may_restart
-from exchange.node.repair.scrub import Scrub
+from exchange.node.repair.scrub import Scrubber
 from replication.links.port import Links
 from replication.log_view import PRIMARY
-from replication.repair.copies import Have, Want, answer, repair_from
+from replication.repair.copies import RepairReply, RepairRequest, answer, repair_from
 from replication.repair.link import RepairLink
-from replication.repair.segments import WholeLog, repair_segment
+from replication.repair.segments import JournalWithArchive, repair_segment
 from replication.replicator import Replicator
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError, DiskFaultError
@@ -70,14 +70,14 @@ class PeerRepair:
         data: DataDirectory,
         replicator: Replicator,
         links: Links,
-        scrub: Scrub,
+        scrub: Scrubber,
         restart: Callable[[], None] | None,
         *,
         voters: Links | None,
     ) -> None:
         self._data, self._replicator, self._scrub, self._restart = data, replicator, scrub, restart
         self.link = RepairLink(links, self._serve)
-        self._whole_log = WholeLog(data)
+        self._whole_log = JournalWithArchive(data)
         self._links, self._voters = links, voters
         self._backoff = FetchBackoff()
         self._segments_s = 0.0
@@ -149,10 +149,10 @@ class PeerRepair:
                 raise
             return 0
 
-    def _serve(self, peer: str, want: Want) -> Have:
+    def _serve(self, peer: str, want: RepairRequest) -> RepairReply:
         data, status = self._data, self._replicator.status()
         if peer in status.register.fenced:
-            return Have([])
+            return RepairReply([])
         have = answer(self._whole_log, data.snapshots, want)
         is_whole = max(data.journal.damaged.copy(), default=-1) < data.snapshots.newest_index
         leads = status.role.role == PRIMARY and status.register_healthy and is_whole

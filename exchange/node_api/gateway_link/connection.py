@@ -11,12 +11,12 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import NotServing, invalid
 from exchange.model.orders.term_table import ALL_TERMS, FLAGS
 from exchange.model.units import NS_PER_S
-from exchange.node_api.gateway_link.hub import Hub
+from exchange.node_api.gateway_link.hub import GatewayLinkHub
 from exchange.node_api.ouch.wire_transport import HANDSHAKE_S, WireTransport
 from exchange.node_api.session.lane import Lane
 from exchange.protocols.gateway_link import frames
 from exchange.protocols.gateway_link.commands import message_of, read_commands
-from exchange.rpc.access.access_log import Origin
+from exchange.rpc.access.access_log import RequestOrigin
 from exchange.rpc.translate.field_checks import check_size
 
 NATIVE_LANE_RULES = max([term.since for term in ALL_TERMS] + [flag.since for flag in FLAGS])
@@ -30,7 +30,7 @@ HELD_UP_NS = 50_000_000
 CLOSE_S = 5.0
 
 
-class Connection(asyncio.Protocol):
+class GatewayLinkConnection(asyncio.Protocol):
     """The node's end of one gateway link, the binary order connection of a gateway.
 
     The `Link` of a channel. `greet` gets it with the gateway's half of a ticket.
@@ -39,14 +39,18 @@ class Connection(asyncio.Protocol):
     _transport: WireTransport
 
     def __init__(
-        self, hub: Hub, number: int, bytes_max: int, greet: Callable[[Connection, bytes], None]
+        self,
+        hub: GatewayLinkHub,
+        number: int,
+        bytes_max: int,
+        greet: Callable[[GatewayLinkConnection, bytes], None],
     ) -> None:
         self.on_news: Callable[[list[int]], None] = lambda _: None
         self._hub, self._gateways, self._number = hub, hub.gateways, number
         self._bytes_max, self._greet = bytes_max, greet
         self._greeting = b""
         self._is_added = self._has_ended = False
-        self._keys: dict[int, tuple[int, Origin]] = {}
+        self._keys: dict[int, tuple[int, RequestOrigin]] = {}
         self._news, self._writable = asyncio.Event(), asyncio.Event()
         self._writable.set()
 

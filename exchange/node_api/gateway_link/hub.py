@@ -16,13 +16,13 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.reject import TEXT
 from exchange.model.store import namespaces as ns
 from exchange.native.loop import LOOP
-from exchange.rpc.access.access_log import Origin, record_rows
+from exchange.rpc.access.access_log import RequestOrigin, record_rows
 from exchange.rpc.ports import Core
 from exchange.rpc.shutdown import Shutdown
 
 if TYPE_CHECKING:
     from exchange.node_api.session.lane import Lane
-    from exchange.node_api.session.pending import Pending
+    from exchange.node_api.session.pending import PendingMessage
 
 _KEYS = 1 << 32
 _ROUTINE = (
@@ -44,7 +44,7 @@ class _Settings(NamedTuple):
     routine_namespaces: tuple[bytes, ...] = tuple(map(str.encode, _ROUTINE))
 
 
-class Hub:
+class GatewayLinkHub:
     """The state that all gateway links of a node share. It implements `Links`.
 
     Event loop thread only.
@@ -62,7 +62,7 @@ class Hub:
         self.gateways.open(_Settings(*position, frame_bytes_max, header.SerializeToString()))
         self.on_news: dict[int, Callable[[list[int], bool], None]] = {}
         self._loop = asyncio.get_running_loop()
-        self._holders: dict[int, tuple[Lane, Origin]] = {}
+        self._holders: dict[int, tuple[Lane, RequestOrigin]] = {}
         self._retired: set[int] = set()
         self._keys = (number % _KEYS for number in count())
         self._named_count = 0
@@ -81,7 +81,7 @@ class Hub:
         self._loop.remove_reader(self.gateways.notification_fd())
         self._loop.remove_reader(self.gateways.input_fd())
 
-    def new_key(self, lane: Lane, origin: Origin) -> int:
+    def new_key(self, lane: Lane, origin: RequestOrigin) -> int:
         """The number by which the loop names the caller of its commands."""
         key = next(key for key in self._keys if key not in self._holders)
         self._holders[key] = lane, origin
@@ -120,10 +120,10 @@ class Hub:
         for key, _, request_nos in self.gateways.abandon():
             self._adopt(key, request_nos).failed(error)
 
-    def _adopt(self, key: int, request_nos: list[int]) -> Pending:
+    def _adopt(self, key: int, request_nos: list[int]) -> PendingMessage:
         return self._holders[key][0].adopt(request_nos)
 
-    async def _answer(self, batch: EventBatch, adopted: list[tuple[Pending, int]]) -> None:
+    async def _answer(self, batch: EventBatch, adopted: list[tuple[PendingMessage, int]]) -> None:
         try:
             if batch.kinds & RETIRED_RETRIES.mask:
                 batch = await self.core.feeds.retired.complete_retries(batch)

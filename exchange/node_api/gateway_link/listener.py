@@ -13,13 +13,13 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.config.address import is_loopback, parse_address
 from exchange.config.node_config import NodeConfig
 from exchange.errors import OperatorFault
-from exchange.node_api.gateway_link.connection import Connection
-from exchange.node_api.gateway_link.hub import Hub
+from exchange.node_api.gateway_link.connection import GatewayLinkConnection
+from exchange.node_api.gateway_link.hub import GatewayLinkHub
 from exchange.node_api.ouch.wire_transport import WireAcceptor
 from exchange.node_api.session.lane import Link
 from exchange.protocols.gateway_link.frames import GREETING_BYTES, TICKET_BYTES, VERSION
 from exchange.protocols.gateway_link.keepalive import keep_alive
-from exchange.rpc.access.listener_tls import RenewingWires
+from exchange.rpc.access.tls.listener_tls import RenewingWires
 from exchange.rpc.ports import Borrower, Core
 from exchange.rpc.shutdown import Shutdown
 
@@ -35,7 +35,7 @@ class LinkListener:
     Event loop thread only.
     """
 
-    _hub: Hub
+    _hub: GatewayLinkHub
 
     def __init__(
         self, core: Core, native: Borrower, config: NodeConfig, shutdown: Shutdown
@@ -45,7 +45,7 @@ class LinkListener:
         self._host, self._port = parse_address("link_listen", listen)
         self._server: asyncio.Server | None = None
         self._tickets: dict[bytes, tuple[bytes, Callable[[Link], None]]] = {}
-        self._ungreeted: deque[Connection] = deque()
+        self._ungreeted: deque[GatewayLinkConnection] = deque()
         self._numbers = count(1)
 
     async def start(self, wires: RenewingWires) -> None:
@@ -59,7 +59,7 @@ class LinkListener:
             raise OperatorFault(f"{message}; choose another address") from error
         for sock in server.sockets:
             keep_alive(sock)
-        self._hub = Hub(self._core, self._shutdown, config.limits.message_bytes)
+        self._hub = GatewayLinkHub(self._core, self._shutdown, config.limits.message_bytes)
         self._native.serve(self._hub)
         self._server, self._port = server, server.sockets[0].getsockname()[1]
         await server.start_serving()
@@ -94,14 +94,16 @@ class LinkListener:
         own = next((node.api for node in nodes if node.name == config.node_name), "")
         return own and parse_address("cluster.nodes.api", own)[0]
 
-    def _connect(self) -> Connection:
+    def _connect(self) -> GatewayLinkConnection:
         if len(self._ungreeted) >= UNGREETED_MAX:
             self._ungreeted.popleft().close()
         bytes_max = self._config.limits.message_bytes
-        self._ungreeted.append(Connection(self._hub, next(self._numbers), bytes_max, self._greet))
+        self._ungreeted.append(
+            GatewayLinkConnection(self._hub, next(self._numbers), bytes_max, self._greet)
+        )
         return self._ungreeted[-1]
 
-    def _greet(self, connection: Connection, greeting: bytes) -> None:
+    def _greet(self, connection: GatewayLinkConnection, greeting: bytes) -> None:
         self._ungreeted.remove(connection)
         answer, attach = self._tickets.pop(greeting, (b"", None))
         if attach and connection.accept(answer):

@@ -17,8 +17,8 @@ from exchange.model.enums import KillScope
 from exchange.model.store.shards import MIRROR
 from exchange.model.versions.rules_version import RULES_11
 from exchange.node_api.older_rules.sub_account_stops import is_inherited, mark_inherited
-from exchange.rpc.access.kyc_status import find_account
-from exchange.rpc.access.sub_accounts import INHERITED_LIMITS, sub_accounts
+from exchange.rpc.access.accounts.kyc_status import find_account
+from exchange.rpc.access.accounts.sub_accounts import INHERITED_LIMITS, sub_accounts
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.header import response_header

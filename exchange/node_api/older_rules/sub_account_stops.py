@@ -15,8 +15,8 @@ from exchange.errors import ClientFault
 from exchange.model.enums import KillScope, Standing
 from exchange.model.store.namespaces import GATES, INHERITED
 from exchange.model.versions.rules_version import RULES_11
-from exchange.rpc.access.kyc_status import SUSPENDED, Gate, find_account
-from exchange.rpc.access.sub_accounts import main_account, sub_accounts
+from exchange.rpc.access.accounts.kyc_status import SUSPENDED, KycRecord, find_account
+from exchange.rpc.access.accounts.sub_accounts import main_account, sub_accounts
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.managed_records import write_record
 from exchange.rpc.ports import Core
@@ -89,7 +89,7 @@ class SubAccountStops:
         if kind == KILLED:
             return self._directory.is_killed(KillScope.ACCOUNT, account.account_id)
         gate = self._directory.records.decoded_or(
-            GATES, str(account.account_id), Gate, Gate(SUSPENDED)
+            GATES, str(account.account_id), KycRecord, KycRecord(SUSPENDED)
         )
         return account.standing == Standing.DISABLED and not (gate and gate.reopens)
 

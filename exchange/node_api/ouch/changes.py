@@ -18,7 +18,7 @@ Shape = tuple[int, int]
 _DISPLAY_FLAGS = int(OrderFlag.HIDDEN | OrderFlag.POST_ONLY)
 
 
-class Refusal(NamedTuple):
+class OuchRefusal(NamedTuple):
     """The refusal of an OUCH Replace or Modify: its reject code and its debug text."""
 
     code: str
@@ -44,17 +44,19 @@ def refusal_of(
     now_ns: int,
     *,
     converts: bool = False,
-) -> Refusal | None:
+) -> OuchRefusal | None:
     """Why a request cannot be carried out in full. `converts`: the market has R4.11."""
     if message[:1] == b"U":
         return _of_replace(message, order, now_ns, converts=converts)
     _, *side, shares = (m.MODIFY if message[:1] == b"M" else m.CANCEL).unpack(message)
     if side and shares and side != [m.side_code(order)]:
-        return Refusal("", "a modify cannot change the side; cancel and enter a new order")
+        return OuchRefusal("", "a modify cannot change the side; cancel and enter a new order")
     if side and shares > order.order_qty:
-        return Refusal("", "only a replace can add shares")
+        return OuchRefusal("", "only a replace can add shares")
     if 0 < shares < order.order_qty and not is_valid_size(shares, order, listed):
-        return Refusal("", f"{shares} shares are not whole lots, or are below the smallest order")
+        return OuchRefusal(
+            "", f"{shares} shares are not whole lots, or are below the smallest order"
+        )
     return None
 
 
@@ -85,7 +87,7 @@ def is_in_no_cancel_period(order: OrderState, engine: Engine) -> bool:
 
 def _of_replace(
     message: bytes, order: OrderState, now_ns: int, *, converts: bool
-) -> Refusal | None:
+) -> OuchRefusal | None:
     *_, seconds, display, min_qty = m.REPLACE.unpack(message)
     for code, field, is_kept in (
         ("D", "display", m.DISPLAYS.get(display) == order.flags & _DISPLAY_FLAGS),
@@ -94,7 +96,7 @@ def _of_replace(
     ):
         if not is_kept:
             text = f"a replace cannot change the {field}; cancel and enter a new order"
-            return Refusal(code, text)
+            return OuchRefusal(code, text)
     return None
 
 

@@ -26,28 +26,28 @@ from exchange.model.orders.terms import NOTHING_CHANGED
 from exchange.model.reject import TEXT, RejectReason
 from exchange.model.versions.rules_version import RULES_11
 from exchange.node_api.ouch.changes import (
-    Refusal,
+    OuchRefusal,
     conversion_of,
     is_in_no_cancel_period,
     is_valid_size,
     refusal_of,
     repeats,
 )
-from exchange.node_api.ouch.fanout import Fanout
-from exchange.node_api.ouch.intake import Intake
-from exchange.node_api.ouch.loan import Loan
-from exchange.node_api.ouch.logins import Proof
+from exchange.node_api.ouch.fanout import ReportFanout
+from exchange.node_api.ouch.intake import OrderIntake
+from exchange.node_api.ouch.loan import NativeHandoff
+from exchange.node_api.ouch.logins import LoginCredentials
 from exchange.node_api.ouch.open_orders import note_open_orders
-from exchange.node_api.ouch.reports import Reports
-from exchange.node_api.ouch.requests import Requests, has_time_to_live, is_full_cancel
+from exchange.node_api.ouch.reports import OuchReportEncoder
+from exchange.node_api.ouch.requests import OuchRequestDecoder, has_time_to_live, is_full_cancel
 from exchange.node_api.ouch.shared_tokens import SHARED, open_under
-from exchange.node_api.ouch.stream import Stream
+from exchange.node_api.ouch.stream import SequencedStream
 from exchange.node_api.ouch.wire_transport import WireTransport
 from exchange.node_api.session.logged_session import close_session, open_session
 from exchange.protocols import soupbintcp as soup
-from exchange.protocols.ouch import TOKEN_BYTES, Port
-from exchange.rpc.access.access_log import ORIGIN, Origin
-from exchange.rpc.access.credentials import Credentials
+from exchange.protocols.ouch import TOKEN_BYTES, OuchPort
+from exchange.rpc.access.access_log import ORIGIN, RequestOrigin
+from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.access.permissions import Permission, require
 from exchange.rpc.access.principal import Principal, member_id_of
 from exchange.rpc.ports import Core
@@ -87,39 +87,39 @@ class Listener(Protocol):
 
     core: Core
     config: NodeConfig
-    credentials: Credentials
+    credentials: NodeCredentials
     shutdown: Shutdown
     is_native: bool
     is_open: bool
-    intake: Intake
-    fanout: Fanout
+    intake: OrderIntake
+    fanout: ReportFanout
 
     @property
     def session_count(self) -> int:
         """Connections with a login."""
 
-    def add(self, connection: Connection) -> None:
+    def add(self, connection: OuchConnection) -> None:
         """Take a new connection."""
 
-    async def take_port(self, connection: Connection, port: Port) -> None:
+    async def take_port(self, connection: OuchConnection, port: OuchPort) -> None:
         """Make a connection the only one of its login."""
 
-    def remove(self, connection: Connection) -> None:
+    def remove(self, connection: OuchConnection) -> None:
         """Forget a connection that has ended."""
 
 
-class Connection(asyncio.Protocol):
+class OuchConnection(asyncio.Protocol):
     """One OUCH connection, from accept to the logged end of its session.
 
     It has ended when `task` is done.
     """
 
     task: asyncio.Task[None]
-    _requests: Requests
-    _reports: Reports
+    _requests: OuchRequestDecoder
+    _reports: OuchReportEncoder
 
     def __init__(self, listener: Listener) -> None:
-        self.port: Port | None = None
+        self.port: OuchPort | None = None
         self.member_id = 0
         self.is_draining = False
         self._listener, self._core, self._intake = listener, listener.core, listener.intake
@@ -131,9 +131,9 @@ class Connection(asyncio.Protocol):
         self.in_flight = self._bytes_before_login = 0
         self._answered, self._writable = asyncio.Event(), asyncio.Event()
         self._is_full = False
-        self._proof: Proof | None = None
-        self._stream: Stream | None = None
-        self._loan: Loan | None = None
+        self._proof: LoginCredentials | None = None
+        self._stream: SequencedStream | None = None
+        self._loan: NativeHandoff | None = None
         self._opening: asyncio.Task[tuple[int, Outcome]] | None = None
         self._missed: deque[CancelRejected] = deque()
         self._tasks: set[asyncio.Task[None]] = set()
@@ -144,7 +144,7 @@ class Connection(asyncio.Protocol):
         self._transport = cast("asyncio.Transport", transport)
         address = (transport.get_extra_info("peername") or ("",))[0]
         access_log = self._listener.credentials.access_log
-        self.origin = Origin(access_log, Principal(gateway="ouch"), address, "OUCH")
+        self.origin = RequestOrigin(access_log, Principal(gateway="ouch"), address, "OUCH")
         self._writable.set()
         self._spawn(self._work)
         self._spawn(self._watch)
@@ -261,7 +261,7 @@ class Connection(asyncio.Protocol):
             if self._bytes_before_login > PACKET_BYTES_MAX:
                 raise soup.SoupError(f"no login in the first {PACKET_BYTES_MAX} bytes")
         for item in self._soup.receive(packet, time.monotonic()):
-            if isinstance(item, soup.Login):
+            if isinstance(item, soup.SoupLogin):
                 self._wait(partial(self._log_in, item))
             else:
                 self._request(item)
@@ -381,7 +381,7 @@ class Connection(asyncio.Protocol):
             self.is_draining = True
             await self._answered.wait()
 
-    async def _lend(self, loan: Loan) -> None:
+    async def _lend(self, loan: NativeHandoff) -> None:
         await self._drain()
         if not self._ended.done():
             await loan.run()
@@ -432,7 +432,7 @@ class Connection(asyncio.Protocol):
         elif request.shares < own.order_qty and is_valid_size(request.shares, own, listed):
             record = self._requests.reduce(request, own.order_qty, order_id)
             if await self._core.query(partial(is_in_no_cancel_period, own)):
-                refusal = Refusal("", TEXT[RejectReason.NO_CANCEL_PERIOD])
+                refusal = OuchRefusal("", TEXT[RejectReason.NO_CANCEL_PERIOD])
                 self._say(refusal.text)
                 record = self._requests.refuse(message, refusal, order_id)
             await self._submit_later(record, 1)
@@ -446,7 +446,7 @@ class Connection(asyncio.Protocol):
         elif order_ids:
             self._say(SHARED)
             if self._reports.is_strict:
-                refusal = self._requests.refuse(message, Refusal("O", SHARED), order_ids[0])
+                refusal = self._requests.refuse(message, OuchRefusal("O", SHARED), order_ids[0])
                 await self._submit_later(refusal, 1)
 
     def _on_miss(self, event: CancelRejected) -> None:
@@ -472,7 +472,7 @@ class Connection(asyncio.Protocol):
         for order_id in order_ids:
             await self._submit_later(self._requests.cancel(order_id), 1)
 
-    async def _log_in(self, login: soup.Login) -> None:
+    async def _log_in(self, login: soup.SoupLogin) -> None:
         code = soup.SESSION_NOT_AVAILABLE
         try:
             await self._core.until_leased()
@@ -490,7 +490,7 @@ class Connection(asyncio.Protocol):
             raise
         self._is_reading_orders, self._reports.on_miss = True, self._on_miss
         if self._core.native and isinstance(self._transport, WireTransport):
-            self._loan = Loan(
+            self._loan = NativeHandoff(
                 self,
                 self._transport,
                 self._buffer,
@@ -501,20 +501,20 @@ class Connection(asyncio.Protocol):
                 stream=stream,
             )
 
-    def _authenticate(self, login: soup.Login) -> Port:
+    def _authenticate(self, login: soup.SoupLogin) -> OuchPort:
         listener, tls = self._listener, self._transport.get_extra_info("ssl_object")
         shown = self._transport.get_extra_info("certificate")
         certificate = tls.getpeercert(binary_form=True) if tls else shown
-        proof = Proof(
+        proof = LoginCredentials(
             listener.credentials, login, self.origin.address, certificate, is_open=listener.is_open
         )
         principal = proof.principal()
         self._proof, self.origin = proof, self.origin._replace(principal=principal)
         require(principal, Permission.ORDER_SESSION)
         member_id = member_id_of(principal, self._core.directory)
-        return Port(member_id, f"ouch:{login.username.lower()}:")
+        return OuchPort(member_id, f"ouch:{login.username.lower()}:")
 
-    async def _open(self, port: Port, login: soup.Login) -> Stream:
+    async def _open(self, port: OuchPort, login: soup.SoupLogin) -> SequencedStream:
         core, native = self._core, self._listener.is_native
         cancels = self._listener.config.ouch.cancel_on_disconnect
         ORIGIN.set(self.origin)
@@ -529,8 +529,8 @@ class Connection(asyncio.Protocol):
             except Overloaded as error:
                 await _wait_out(error)
         self._spawn(partial(self._end_with, partial(core.session_closed, session_id)))
-        self._reports = reports = Reports(port, core.directory, native=native)
-        self._requests = Requests(
+        self._reports = reports = OuchReportEncoder(port, core.directory, native=native)
+        self._requests = OuchRequestDecoder(
             port,
             session_id,
             core.directory,
@@ -539,7 +539,7 @@ class Connection(asyncio.Protocol):
             on_wrong_shard=self._say,
         )
         await note_open_orders(core, reports)
-        self._stream = Stream(core, reports, login, self._listener.config.ouch)
+        self._stream = SequencedStream(core, reports, login, self._listener.config.ouch)
         self._requests.is_strict = reports.is_strict
         if reports.adopted.rows:
             reports.replaced.doubt_unseen()
@@ -550,7 +550,7 @@ class Connection(asyncio.Protocol):
     async def _end_with(self, cause: Callable[[], Awaitable[NotServing]]) -> None:
         raise await cause()
 
-    async def _replay(self, stream: Stream, wanted: int) -> None:
+    async def _replay(self, stream: SequencedStream, wanted: int) -> None:
         def accept(number: int) -> None:
             if not self._soup.is_accepted:
                 self._write(self._soup.accept(stream.session.name, number, time.monotonic()))

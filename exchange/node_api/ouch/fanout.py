@@ -8,7 +8,7 @@ from typing import Protocol
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.batches.batch import EventBatch
 from exchange.native.topics import CODEC
-from exchange.node_api.ouch.reports import CANCEL_CODES, DAY_END, Reports
+from exchange.node_api.ouch.reports import CANCEL_CODES, DAY_END, OuchReportEncoder
 
 
 class Receiver(Protocol):
@@ -19,10 +19,10 @@ class Receiver(Protocol):
 
 
 Login = tuple[int, Callable[[bytes], bytes], Receiver]
-"""What the native pass needs: the member, `Reports.template`, and whom it answers for."""
+"""What the native pass needs: the member, `OuchReportEncoder.template`, and whom it answers for."""
 
 
-class Fanout:
+class ReportFanout:
     """Sends each entry's events to the live OUCH connections that they concern.
 
     Event loop thread only.
@@ -30,7 +30,7 @@ class Fanout:
 
     def __init__(self, directory: Directory, *, native: bool) -> None:
         self._versions = directory.versions
-        self._reports: dict[Receiver, Reports] = {}
+        self._reports: dict[Receiver, OuchReportEncoder] = {}
         self._by_prefix: dict[bytes, list[Login]] = {}
         self._adopters: set[Receiver] = set()  # some of their orders lack the prefix
         self._is_native = native
@@ -38,7 +38,7 @@ class Fanout:
     def __len__(self) -> int:
         return len(self._reports)
 
-    def add(self, receiver: Receiver, reports: Reports) -> None:
+    def add(self, receiver: Receiver, reports: OuchReportEncoder) -> None:
         """Send a connection the events from now on."""
         self._reports[receiver] = reports
         login = reports.port.member_id, reports.template, receiver

@@ -9,7 +9,7 @@ from typing import Protocol
 
 from exchange.errors import ExchangeError
 from exchange.model.batches.batch import Outcome
-from exchange.rpc.access.access_log import Origin
+from exchange.rpc.access.access_log import RequestOrigin
 from exchange.rpc.ports import Core, Orders
 
 
@@ -23,7 +23,7 @@ class Sender(Protocol):
     """
 
     member_id: int
-    origin: Origin
+    origin: RequestOrigin
     in_flight: int
     is_draining: bool
     is_waiting: bool
@@ -38,7 +38,7 @@ class Sender(Protocol):
         """Some of its commands will not be answered."""
 
 
-class Intake:
+class OrderIntake:
     """Submits the orders that all OUCH connections read in one loop turn together.
 
     Event loop thread only.

@@ -10,13 +10,13 @@ from exchange.config.address import is_loopback, join_address, parse_address
 from exchange.config.node_config import OUCH_OFFSET, NodeConfig
 from exchange.errors import OperatorFault, Overloaded
 from exchange.model.batches.batch import EventBatch
-from exchange.node_api.ouch.connection import Connection, commands_per_turn
-from exchange.node_api.ouch.fanout import Fanout
-from exchange.node_api.ouch.intake import Intake
+from exchange.node_api.ouch.connection import OuchConnection, commands_per_turn
+from exchange.node_api.ouch.fanout import ReportFanout
+from exchange.node_api.ouch.intake import OrderIntake
 from exchange.node_api.ouch.reports import NAMES
 from exchange.node_api.ouch.wire_transport import HANDSHAKE_S, WireAcceptor
-from exchange.protocols.ouch import Port
-from exchange.rpc.access.credentials import Credentials
+from exchange.protocols.ouch import OuchPort
+from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.ports import Core
 from exchange.rpc.shutdown import Shutdown
 
@@ -34,21 +34,21 @@ class OuchListener:
         self,
         core: Core,
         config: NodeConfig,
-        credentials: Credentials,
+        credentials: NodeCredentials,
         shutdown: Shutdown,
         *,
         native: bool,
     ) -> None:
         self.core, self.config, self.credentials = core, config, credentials
         self.shutdown, self.is_native = shutdown, native
-        self.intake = Intake(core, commands_per_turn(config))
-        self.fanout = Fanout(core.directory, native=native)
+        self.intake = OrderIntake(core, commands_per_turn(config))
+        self.fanout = ReportFanout(core.directory, native=native)
         self.endpoint = ""
         self.is_open = False
         self._server: asyncio.Server | None = None
-        self._connections: set[Connection] = set()
-        self._anonymous: dict[Connection, None] = {}
-        self._sessions: dict[int, dict[Port, Connection]] = {}
+        self._connections: set[OuchConnection] = set()
+        self._anonymous: dict[OuchConnection, None] = {}
+        self._sessions: dict[int, dict[OuchPort, OuchConnection]] = {}
 
     async def start(self, api_port: int) -> None:
         """Listen. Raises OperatorFault."""
@@ -59,7 +59,7 @@ class OuchListener:
             host, port = parse_address("ouch.listen", listen)
             ports = [port]
         self.is_open = is_loopback(host) and self.credentials.authenticator.mode == "open"
-        accept: Callable[[], asyncio.Protocol] = partial(Connection, self)
+        accept: Callable[[], asyncio.Protocol] = partial(OuchConnection, self)
         if self.core.native is not None:
             accept, tls = WireAcceptor(self.credentials.listeners.ouch, accept), None
         while self._server is None:
@@ -90,7 +90,7 @@ class OuchListener:
         for connection in self._connections:
             connection.end("the node is stopping")
 
-    def add(self, connection: Connection) -> None:
+    def add(self, connection: OuchConnection) -> None:
         """Take a new connection, in place of the oldest one without a login if need be."""
         self._connections.add(connection)
         self._anonymous[connection] = None
@@ -101,7 +101,7 @@ class OuchListener:
             del self._anonymous[oldest]
             oldest.end("too many connections are waiting to log in (ouch.connections)")
 
-    async def take_port(self, connection: Connection, port: Port) -> None:
+    async def take_port(self, connection: OuchConnection, port: OuchPort) -> None:
         """Make a connection the only one of its login. Raises Overloaded."""
         sessions = self._sessions.setdefault(port.member_id, {})
         while former := sessions.get(port):
@@ -114,7 +114,7 @@ class OuchListener:
         self._anonymous.pop(connection, None)
         sessions[port], connection.port = connection, port
 
-    def remove(self, connection: Connection) -> None:
+    def remove(self, connection: OuchConnection) -> None:
         """Forget a connection that has ended."""
         self._connections.remove(connection)
         self._anonymous.pop(connection, None)

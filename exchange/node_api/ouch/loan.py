@@ -8,11 +8,11 @@ from typing import Protocol
 
 from exchange.errors import ExchangeError
 from exchange.native.loop import LOOP
-from exchange.node_api.ouch.fanout import Fanout, Receiver
+from exchange.node_api.ouch.fanout import Receiver, ReportFanout
 from exchange.node_api.ouch.intake import Sender
-from exchange.node_api.ouch.reports import Reports
-from exchange.node_api.ouch.requests import Requests
-from exchange.node_api.ouch.stream import Stream
+from exchange.node_api.ouch.reports import OuchReportEncoder
+from exchange.node_api.ouch.requests import OuchRequestDecoder
+from exchange.node_api.ouch.stream import SequencedStream
 from exchange.node_api.ouch.wire_transport import WireTransport
 from exchange.rpc.ports import Borrower
 
@@ -26,7 +26,7 @@ class Lender(Sender, Receiver, Protocol):
     """An OUCH connection that can hand its socket to the native loop."""
 
 
-class Loan:
+class NativeHandoff:
     """Hands an OUCH connection to the native loop, and takes it back for anything unusual.
 
     It is the `LentSession` of one connection, for all its loans.
@@ -42,10 +42,10 @@ class Loan:
         unread: bytearray,
         *,
         borrower: Borrower,
-        fanout: Fanout,
-        requests: Requests,
-        reports: Reports,
-        stream: Stream,
+        fanout: ReportFanout,
+        requests: OuchRequestDecoder,
+        reports: OuchReportEncoder,
+        stream: SequencedStream,
     ) -> None:
         self.session_id, self.origin = requests.session_id, connection.origin
         self.session, self.wire = LOOP.OuchSession(), transport.wire

@@ -14,9 +14,9 @@ from itertools import takewhile
 
 from exchange.errors import ClientFault
 from exchange.model.store.namespaces import KEYS
-from exchange.protocols.soupbintcp import Login
+from exchange.protocols.soupbintcp import SoupLogin
 from exchange.rpc.access.auth import PEER_KEY, AuthContext
-from exchange.rpc.access.credentials import Credentials
+from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.access.identities import KEY_PREFIX, invalid_token
 from exchange.rpc.access.principal import Principal
 
@@ -29,7 +29,7 @@ def login_of(key: str, secret: str) -> tuple[str, str]:
     return key.removeprefix(KEY_PREFIX)[:USERNAME_CHARS], digest[:PASSWORD_CHARS].decode()
 
 
-class Proof:
+class LoginCredentials:
     """An OUCH login presented as gRPC credentials, so that the same code authenticates both.
 
     Args:
@@ -41,8 +41,8 @@ class Proof:
 
     def __init__(
         self,
-        credentials: Credentials,
-        login: Login,
+        credentials: NodeCredentials,
+        login: SoupLogin,
         address: str,
         certificate: bytes | None,
         *,
@@ -63,7 +63,7 @@ class Proof:
         return found._replace(gateway="ouch")
 
 
-def _token(credentials: Credentials, login: Login) -> str:
+def _token(credentials: NodeCredentials, login: SoupLogin) -> str:
     identities = credentials.keys.identities
     start = KEY_PREFIX + login.username.lower().ljust(USERNAME_CHARS)
     following = (key for key, _ in identities.records.items(KEYS, start))

@@ -6,7 +6,7 @@ import re
 from functools import partial
 from typing import TYPE_CHECKING
 
-from exchange.node_api.ouch.reports import Reports
+from exchange.node_api.ouch.reports import OuchReportEncoder
 from exchange.protocols.ouch import TOKEN_BYTES
 from exchange.rpc.ports import Core
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 FIRST_PAGE, PAGE = 64, 512
 
 
-async def note_open_orders(core: Core, reports: Reports) -> None:
+async def note_open_orders(core: Core, reports: OuchReportEncoder) -> None:
     """Note whether there is any, the ids of the reduced ones, and the independent accounts."""
     port, after, limit = reports.port, 0, FIRST_PAGE
     prefix = re.escape(port.prefix.encode())

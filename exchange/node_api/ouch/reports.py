@@ -25,7 +25,7 @@ from exchange.model.units import NS_PER_S
 from exchange.model.wire.codec import event_at, event_spans
 from exchange.native.topics import CODEC
 from exchange.node_api.ouch.templates import Templates
-from exchange.node_api.ouch.tokens import Adopted, Replaced
+from exchange.node_api.ouch.tokens import AdoptedOrders, ReplacedTokens
 from exchange.protocols import ouch as m
 from exchange.protocols.soupbintcp import SEQUENCED
 
@@ -47,7 +47,7 @@ Report = tuple[Any, ...]
 """Message type, token and the other fields."""
 
 
-class Reports:
+class OuchReportEncoder:
     """Encodes the engine's events as the sequenced OUCH packets of one login.
 
     Attributes:
@@ -61,10 +61,10 @@ class Reports:
         on_miss: with such accounts, gets each request under a token that found no open order.
     """
 
-    def __init__(self, port: m.Port, directory: Directory, *, native: bool) -> None:
+    def __init__(self, port: m.OuchPort, directory: Directory, *, native: bool) -> None:
         self.port, self._directory = port, directory
         self.renamed: dict[bytes, str] = {}
-        self.replaced, self.adopted = Replaced(), Adopted([], 0, [])
+        self.replaced, self.adopted = ReplacedTokens(), AdoptedOrders([], 0, [])
         self.template = Templates(self._template)
         self.is_strict, self.days_since = False, 0
         self.scopes: set[int] = set()

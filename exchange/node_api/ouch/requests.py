@@ -26,7 +26,7 @@ from exchange.model.units import NS_PER_S
 from exchange.model.venue.editions import default_of
 from exchange.model.wire.codec import encode_command
 from exchange.native.topics import CODEC
-from exchange.node_api.ouch.changes import Refusal, Shape, is_invalid, shape_of, time_in_force
+from exchange.node_api.ouch.changes import OuchRefusal, Shape, is_invalid, shape_of, time_in_force
 from exchange.node_api.ouch.shared_tokens import SHARED
 from exchange.node_api.ouch.templates import Templates
 from exchange.protocols import ouch as m
@@ -47,7 +47,7 @@ class Reduction(NamedTuple):
     reply: str
 
 
-class Requests:
+class OuchRequestDecoder:
     """Translates one session's inbound OUCH messages into engine commands.
 
     Args:
@@ -63,7 +63,7 @@ class Requests:
 
     def __init__(
         self,
-        port: m.Port,
+        port: m.OuchPort,
         session_id: int,
         directory: Directory,
         renamed: dict[bytes, str],
@@ -142,7 +142,7 @@ class Requests:
         change = ReplaceOrder(port.member_id, order_id, wanted.shares, 0, new_id, target)
         return encode_command(change, self.session_id)
 
-    def refuse(self, message: bytes, refusal: Refusal, order_id: int = 0) -> bytes:
+    def refuse(self, message: bytes, refusal: OuchRefusal, order_id: int = 0) -> bytes:
         """The record of a replace that the engine rejects, and whose id says what to answer.
 
         Under `nasdaq_replace` an invalid Replace keeps its plain id, so the engine cancels.

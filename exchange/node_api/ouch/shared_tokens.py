@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from exchange.model.event import OrderState
-from exchange.node_api.ouch.reports import Reports
+from exchange.node_api.ouch.reports import OuchReportEncoder
 from exchange.rpc.ports import Core
 
 if TYPE_CHECKING:
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 SHARED = "several firms have used this token, so its orders can only be canceled in full"
 
 
-async def open_under(core: Core, reports: Reports, token: bytes) -> list[int]:
+async def open_under(core: Core, reports: OuchReportEncoder, token: bytes) -> list[int]:
     """The ids of the independent accounts' open orders that go by a token."""
     if not reports.scopes:
         return []

@@ -17,10 +17,10 @@ from exchange.errors import ClientFault
 from exchange.model.store.namespaces import OUCH_SESSIONS as NAMESPACE
 from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.wire.codec import encode_command
-from exchange.node_api.ouch.reports import Reports
-from exchange.node_api.ouch.tokens import Adopted, Adoption
+from exchange.node_api.ouch.reports import OuchReportEncoder
+from exchange.node_api.ouch.tokens import AdoptedOrders, Adoption
 from exchange.protocols.ouch import START_OF_DAY, system_event
-from exchange.protocols.soupbintcp import Login
+from exchange.protocols.soupbintcp import SoupLogin
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.admin_outcome import raise_if_refused
 
@@ -38,7 +38,7 @@ SLICE_S = 0.004
 """Longer than other readers': the member cannot trade until its login has overtaken the market."""
 
 
-class Session(msgspec.Struct, omit_defaults=True):
+class OuchSessionRecord(msgspec.Struct, omit_defaults=True):
     """The replicated record of an OUCH session: its name, and checkpoints of its numbering.
 
     A session ends at a fork of the history, after which its numbers would mean other messages.
@@ -46,7 +46,7 @@ class Session(msgspec.Struct, omit_defaults=True):
     Attributes:
         checkpoints: a message number, and the event from which that message is the first.
         history: the first event after the newest fork; 0 = there was none.
-        adopted, adopted_since, ended: see `Adopted`; 0 = an older release kept the session so far.
+        adopted, adopted_since, ended: see `AdoptedOrders`; 0 = an older release kept the session so far.
         strict: `ouch.strict` when it began.
         days_since, start_ns: with `ouch.day_events`, the event and time at which it began.
     """
@@ -63,7 +63,7 @@ class Session(msgspec.Struct, omit_defaults=True):
     start_ns: int = 0
 
 
-class Stream:
+class SequencedStream:
     """An OUCH login's position in its sequenced messages, which it replays from the events.
 
     It raises ClientFault if the login names a position that is gone.
@@ -74,14 +74,20 @@ class Stream:
         is_live: it has caught up, and its owner counts new messages into `number`.
     """
 
-    def __init__(self, core: Core, reports: Reports, login: Login, config: OuchConfig) -> None:
+    def __init__(
+        self, core: Core, reports: OuchReportEncoder, login: SoupLogin, config: OuchConfig
+    ) -> None:
         self._core, self._reports = core, reports
         self._key = f"{reports.port.member_id}/{reports.port.prefix}"
         self.is_live, self._wanted = False, login.sequence
         self._saved_index, self._saved_at = core.applied_index, time.monotonic()
         day, now = core.statistics.trading_day, core.last_seq + 1
-        gone = Session("", 0, [])  # an unreadable session cannot be resumed, only replaced
-        found = core.directory.records.decoded_or(NAMESPACE, self._key, Session, gone) or gone
+        gone = OuchSessionRecord(
+            "", 0, []
+        )  # an unreadable session cannot be resumed, only replaced
+        found = (
+            core.directory.records.decoded_or(NAMESPACE, self._key, OuchSessionRecord, gone) or gone
+        )
         kept = found.checkpoints = [one for one in found.checkpoints if one[1] >= core.first_seq]
         resumes = bool(login.session) or login.sequence > 1
         history = max(core.feeds.history.fork_starts, default=0)
@@ -94,13 +100,15 @@ class Stream:
         if self.is_new:  # it starts with what happened since the last connection
             start = [(1, kept[-1][1] if kept else now)]
             rows = [row for row in found.adopted if goes_on and row[0] not in found.ended]
-            found = Session(secrets.token_hex(5).upper(), day, start, history, rows, start[0][1])
+            found = OuchSessionRecord(
+                secrets.token_hex(5).upper(), day, start, history, rows, start[0][1]
+            )
             found.strict = config.is_on("ouch.strict", core.directory.edition)
             if config.is_on("ouch.day_events", core.directory.edition):
                 found.days_since, found.start_ns = now, time.time_ns()
         elif not found.adopted_since:
             found.adopted_since, self.is_new = now, True
-        reports.adopted = Adopted(found.adopted, found.adopted_since, found.ended)
+        reports.adopted = AdoptedOrders(found.adopted, found.adopted_since, found.ended)
         reports.is_strict, reports.days_since = found.strict, found.days_since
         self.session = found
         before = [one for one in found.checkpoints if not 0 < login.sequence < one[0]]
@@ -116,7 +124,7 @@ class Stream:
             if len(starts) <= LAST_BATCHES and core.last_seq - self._seq <= LAST_EVENTS:
                 yield [packet for packets in self._read(starts) for packet in packets]
                 continue
-            async for page in core.feeds.turns.pages(self._read(starts), SLICE_S):
+            async for page in core.feeds.read_scheduler.pages(self._read(starts), SLICE_S):
                 yield [packet for packets in page for packet in packets]
 
     def _next_batches(self) -> list[int]:

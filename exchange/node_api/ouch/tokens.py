@@ -13,7 +13,7 @@ Adoption = tuple[int, int, str]
 """An order id, the event from which another interface has renamed it, and its last id here."""
 
 
-class Replaced:
+class ReplacedTokens:
     """The order tokens of an OUCH connection that may have been replaced.
 
     OUCH ignores a request under such a token, while the engine takes an order's earlier ids. Only
@@ -57,7 +57,7 @@ class Replaced:
         self._doubtful.discard(token)
 
 
-class Adopted:
+class AdoptedOrders:
     """The OUCH orders that another interface has replaced. They keep their tokens in reports.
 
     Attributes:

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import cast
 
 from exchange.native.loop import LOOP
-from exchange.rpc.access.listener_tls import RenewingWires
+from exchange.rpc.access.tls.listener_tls import RenewingWires
 
 log = logging.getLogger("lockstep.gateway")
 

@@ -38,7 +38,7 @@ from exchange.rpc.held_requests import (
     LIFETIME_S,
     POLICY_KEY,
     TERMS,
-    Held,
+    HeldRequest,
     carry_out,
     covered,
     credential_waits,
@@ -107,7 +107,7 @@ class Approvals:
         """Open requests, or all."""
 
         def row(key: str) -> pb.Approval | None:
-            held = self._records.decoded(APPROVALS, key, Held)
+            held = self._records.decoded(APPROVALS, key, HeldRequest)
             if held and (request.all or held.current_state in {"pending", "approved"}):
                 return self._message(key, held)
             return None
@@ -125,7 +125,7 @@ class Approvals:
         key, decider = request.id, call.principal.name
         async with self._deciding:
             self._core.refuse_commands()
-            held = self._records.decoded(APPROVALS, key, Held)
+            held = self._records.decoded(APPROVALS, key, HeldRequest)
             if held is None:
                 raise ClientFault("NOT_FOUND", f"no approval {key!r}; see `exctl approval list`")
             require(call.principal, self._permission(held.action))
@@ -242,14 +242,14 @@ class Approvals:
         trade = await core.query(lambda engine: engine.trade_record(trade_id))
         return sentence(request, core.directory, trade or core.feeds.retired.trade(trade_id))
 
-    async def _done_by_service(self, key: str, held: Held) -> Held:
+    async def _done_by_service(self, key: str, held: HeldRequest) -> HeldRequest:
         deadline = time.monotonic() + SERVICE_WAIT_S
         while held.state == "approved" and time.monotonic() < deadline:
             await asyncio.sleep(POLL_S)
-            held = self._records.decoded(APPROVALS, key, Held) or held
+            held = self._records.decoded(APPROVALS, key, HeldRequest) or held
         return held
 
-    def _message(self, key: str, held: Held) -> pb.Approval:
+    def _message(self, key: str, held: HeldRequest) -> pb.Approval:
         request = held.decoded()
         request.request_id = ""
         message = pb.Approval(

@@ -10,7 +10,12 @@ from msgspec.structs import replace
 from exchange.api.v1 import access_service_pb2 as pb
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.store.namespaces import CREDENTIAL_CHANGES
-from exchange.rpc.access.credential_rule import Change, change_key, is_in_force, last_change
+from exchange.rpc.access.credential_rule import (
+    CredentialChange,
+    change_key,
+    is_in_force,
+    last_change,
+)
 from exchange.rpc.access.identities import Identities, User
 from exchange.rpc.access.permissions import OPERATOR, TRADER, canonical_role
 from exchange.rpc.call import Call
@@ -52,7 +57,7 @@ async def log_change(core: Core, call: Call, user: User, news: str, held_for: st
     if user.account and is_in_force(core.directory):
         records, actor = core.directory.records, call.principal.name
         key = change_key(records, user.member, user.account)
-        change = Change(time.time(), held_for, news, actor)
+        change = CredentialChange(time.time(), held_for, news, actor)
         if not held_for:
             change = replace(last_change(records, key), news=news, actor=actor)
         await write_record(core, call, CREDENTIAL_CHANGES, key, change)

@@ -21,7 +21,7 @@ from exchange.model.store.namespaces import GATES, POLICIES
 from exchange.model.venue.editions import default_of
 from exchange.model.versions.rules_version import RULES_11
 from exchange.node_api.policies.new_accounts import is_cash_only, set_cash_only
-from exchange.rpc.access.kyc_status import (
+from exchange.rpc.access.accounts.kyc_status import (
     APPROVED,
     BLOCKING,
     CLOSED,
@@ -32,12 +32,12 @@ from exchange.rpc.access.kyc_status import (
     RESTRICTED,
     STORED_STATES,
     SUSPENDED,
-    Gate,
+    KycRecord,
     checked_status,
     find_account,
     kyc_status,
 )
-from exchange.rpc.access.sub_accounts import sub_accounts
+from exchange.rpc.access.accounts.sub_accounts import sub_accounts
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.catalogue import describe
 from exchange.rpc.managed_records import write_record
@@ -109,10 +109,10 @@ class KycGate:
             state = request.state and one_of(request.state, STORED_STATES, "state")
             state = state if request.status else self._gate(account).state
             for name in (account.name, *sub_accounts(records, member, account.name)):
-                await self._set_status(member, name, Gate(status, state=state), call)
+                await self._set_status(member, name, KycRecord(status, state=state), call)
         return pb.SetKycStatusResponse(header=response_header(self._core))
 
-    async def _set_status(self, member: str, name: str, new: Gate, call: Call) -> None:
+    async def _set_status(self, member: str, name: str, new: KycRecord, call: Call) -> None:
         """The record names a restriction from before it is set until after it is lifted."""
         account = find_account(self._directory, member, name)
         old, is_active = self._gate(account), account.standing == Standing.ACTIVE
@@ -124,7 +124,7 @@ class KycGate:
                 await change(reduce_only=False)
             if old.reopens and not is_active:
                 await reopen()
-            await write(Gate(APPROVED))
+            await write(KycRecord(APPROVED))
         elif new.state == IN_REVIEW and self._can_reduce():
             reduces = old.reduces or not account.reduce_only
             await write(replace(new, reopens=old.reopens, reduces=reduces))
@@ -140,10 +140,10 @@ class KycGate:
     def _can_reduce(self) -> bool:
         return self._directory.rules_version >= RULES_11
 
-    def _gate(self, account: Account) -> Gate:
+    def _gate(self, account: Account) -> KycRecord:
         """An absent or unreadable record has no state, and nothing to lift."""
-        gate = self._directory.records.decoded_or(GATES, str(account.account_id), Gate, None)
-        return gate or Gate(SUSPENDED)
+        gate = self._directory.records.decoded_or(GATES, str(account.account_id), KycRecord, None)
+        return gate or KycRecord(SUSPENDED)
 
     async def _change(self, member: str, name: str, call: Call, **fields: Any) -> None:
         key = secrets.token_hex(12)

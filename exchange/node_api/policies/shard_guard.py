@@ -33,7 +33,7 @@ from exchange.model.store.shards import (
     MIRROR,
     PINNED,
     STALE_DIRECTORY,
-    Control,
+    MarketWideControl,
     kill_key,
 )
 from exchange.model.wire.codec import encode_command
@@ -186,7 +186,7 @@ class ShardGuard:
             return await handler(request, call)
         raw, operator = request.SerializeToString(), call.principal.name
         async with self.controlling:
-            control = Control(rpc.name, raw, request.request_id, operator, time.time_ns())
+            control = MarketWideControl(rpc.name, raw, request.request_id, operator, time.time_ns())
             if rpc.name == "HaltTrading" and request.cancel_orders:
                 control = msgspec.structs.replace(control, canceled_ns=control.ts_ns)
             try:
@@ -202,13 +202,13 @@ class ShardGuard:
     async def replay(self, scope: str, value: bytes, call: Call) -> None:
         """Carry out a control that another shard recorded, unless this one has a newer one."""
         try:
-            control = decode_record(CONTROLS, scope, value, Control)
+            control = decode_record(CONTROLS, scope, value, MarketWideControl)
             rpc, handler = self._controls[control.rpc]
             request = rpc.request_class.FromString(control.request)
         except (UnreadableRecord, DecodeError, KeyError):
             raise invalid("records", f"{CONTROLS}/{scope} is not a market-wide control") from None
         async with self.controlling:
-            last = self._directory.records.decoded(CONTROLS, scope, Control)
+            last = self._directory.records.decoded(CONTROLS, scope, MarketWideControl)
             if last and (last.request_id == control.request_id or last.ts_ns >= control.ts_ns):
                 return
             try:
@@ -225,11 +225,11 @@ class ShardGuard:
         last = self._last(f"{HALTS}0")
         return max(started_ns, last.ts_ns if last and last.rpc == "HaltTrading" else 0)
 
-    def _last(self, scope: str) -> Control | None:
+    def _last(self, scope: str) -> MarketWideControl | None:
         """None also for an unreadable one, which an operator's command must supersede."""
-        return self._directory.records.decoded_or(CONTROLS, scope, Control, None)
+        return self._directory.records.decoded_or(CONTROLS, scope, MarketWideControl, None)
 
-    async def _remember(self, scope: str, control: Control) -> None:
+    async def _remember(self, scope: str, control: MarketWideControl) -> None:
         last = self._last(scope)
         if last and last.request_id == control.request_id:
             return

@@ -15,8 +15,8 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault, ExchangeError, invalid
 from exchange.model.enums import ExecType, OrderFlag
 from exchange.model.reject import RejectReason
-from exchange.node_api.session.lane import Lane, Rights
-from exchange.node_api.session.pending import Pending
+from exchange.node_api.session.lane import Lane, LanePermit
+from exchange.node_api.session.pending import PendingMessage
 from exchange.rpc.access.access_log import ORIGIN
 from exchange.rpc.account_scope import keep_accounts
 from exchange.rpc.translate.command_count import check_command_count
@@ -68,12 +68,12 @@ class CallLane(Lane):
         elif message.record_count:
             trunk.unsubmitted.append((self.expect(message), self.member_id, self.origin))
 
-    def expect(self, message: SessionMessage) -> Pending:
+    def expect(self, message: SessionMessage) -> PendingMessage:
         """Answer a message, in any order."""
         self.owe(message.record_count)
-        return Pending(message, self.trunk.held, self._on_done)
+        return PendingMessage(message, self.trunk.held, self._on_done)
 
-    def rights(self) -> Rights | None:
+    def rights(self) -> LanePermit | None:
         """The rights of a member, or of an independent account, which has its own order ids."""
         try:
             self.authorize()
@@ -81,9 +81,9 @@ class CallLane(Lane):
         except ExchangeError:  # its next command gets the refusal
             return None
         if not (name := self.call.principal.account):
-            return Rights(self.member_id)
+            return LanePermit(self.member_id)
         own = self.trunk.core.directory.account_by_name(self.member_id, name)
-        return Rights(self.member_id, 0, own.account_id) if own and own.independent else None
+        return LanePermit(self.member_id, 0, own.account_id) if own and own.independent else None
 
     def _parse(self, commands: bytes) -> Iterable[pb.OrderCommand]:
         check_command_count(commands, self.trunk.commands_left)
@@ -146,10 +146,10 @@ class CallLane(Lane):
         status = self.trunk.status(error)
         return pb.LaneResponse(lane=self.number, status=status, request_nos=request_nos)
 
-    def _on_done(self, pending: Pending) -> None:
+    def _on_done(self, pending: PendingMessage) -> None:
         self.trunk.put(partial(self._answers, pending))
 
-    def _answers(self, pending: Pending) -> Iterator[pb.LaneResponse]:
+    def _answers(self, pending: PendingMessage) -> Iterator[pb.LaneResponse]:
         numbers = pending.message.request_nos
         self.owe(-len(numbers))
         try:

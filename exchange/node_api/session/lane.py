@@ -13,9 +13,9 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.errors import ClientFault, ExchangeError, invalid
 from exchange.model.batches.batch import Outcome
 from exchange.node_api.policies.shard_guard import refuse_stale_directory
-from exchange.node_api.session.gathering import Gathering
-from exchange.node_api.session.pending import RESPONSE_BYTES_MAX, HeldEvents, Pending
-from exchange.rpc.access.access_log import ORIGIN, Origin
+from exchange.node_api.session.pending import RESPONSE_BYTES_MAX, HeldEvents, PendingMessage
+from exchange.node_api.session.submission_batcher import SubmissionBatcher
+from exchange.rpc.access.access_log import ORIGIN, RequestOrigin
 from exchange.rpc.access.principal import member_id_of
 from exchange.rpc.call import Call, NestedCalls
 from exchange.rpc.ports import Core
@@ -27,7 +27,7 @@ TRUST_S = 0.1
 Answers = Callable[[], Iterable[pb.LaneResponse]]
 
 
-class Rights(NamedTuple):
+class LanePermit(NamedTuple):
     """The member, session and account as which the native loop enters a lane's commands.
 
     `account_id` confines it to an account.
@@ -56,7 +56,7 @@ class Link(Protocol):
     def close(self) -> None: ...
 
 
-class Trunk:
+class ChannelState:
     """The state that all lanes (callers) of one order channel share on the node.
 
     Attributes:
@@ -83,9 +83,9 @@ class Trunk:
         self.ready: deque[Answers] = deque()
         self.progress = asyncio.Event()
         self.held = HeldEvents()
-        self.unsubmitted: list[tuple[Pending, int, Origin | None]] = []
+        self.unsubmitted: list[tuple[PendingMessage, int, RequestOrigin | None]] = []
         self.unanswered = 0
-        self.header = Gathering(core).header
+        self.header = SubmissionBatcher(core).header
 
     def put(self, answers: Answers) -> None:
         """Have something written with the next message."""
@@ -107,10 +107,10 @@ class Lane:
     rpc = ""
     call: Call
 
-    def __init__(self, trunk: Trunk, number: int, terms: pb.LaneOpen) -> None:
+    def __init__(self, trunk: ChannelState, number: int, terms: pb.LaneOpen) -> None:
         self.trunk, self.number, self.terms = trunk, number, terms
         self.member_id = self.unanswered = 0
-        self.origin: Origin | None = None
+        self.origin: RequestOrigin | None = None
         self.cleanup = ExitStack()
         self._checked_changes, self._checked_until = -1, 0.0
 
@@ -135,17 +135,17 @@ class Lane:
         if not self.unanswered and self.trunk.link:
             self.trunk.idle.add(self)
 
-    def expect(self, message: SessionMessage) -> Pending:
+    def expect(self, message: SessionMessage) -> PendingMessage:
         """Answer a message of commands once it has an outcome."""
         raise NotImplementedError
 
-    def adopt(self, request_nos: list[int]) -> Pending:
+    def adopt(self, request_nos: list[int]) -> PendingMessage:
         """Answer commands that the native loop accepted but cannot answer itself."""
         return self.expect(
             SessionMessage(None, request_nos, b"", len(request_nos), [], frozenset())
         )
 
-    def rights(self) -> Rights | None:
+    def rights(self) -> LanePermit | None:
         """Check the caller; None if Python must see its commands."""
         return None
 

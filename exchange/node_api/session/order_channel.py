@@ -26,7 +26,7 @@ from exchange.cancellation import cancel_until_done
 from exchange.errors import ExchangeError, NotLeader, NotServing, invalid
 from exchange.feeds.readers.subscription import SlowReader
 from exchange.node_api.session.call_lane import CallLane
-from exchange.node_api.session.lane import Lane, Link, Trunk
+from exchange.node_api.session.lane import ChannelState, Lane, Link
 from exchange.node_api.session.pending import RESPONSE_BYTES_MAX, submit_all
 from exchange.node_api.session.session_lane import SessionLane
 from exchange.node_api.session.stream_lane import StreamLane
@@ -67,7 +67,9 @@ class OrderChannel:
         offer: Offer | None = None,
     ) -> None:
         self._core, self._limits, self._call, self._offer = core, limits, call, offer
-        self._trunk = Trunk(core, codec, cast("NestedCalls", call.nested), limits.commands_max)
+        self._trunk = ChannelState(
+            core, codec, cast("NestedCalls", call.nested), limits.commands_max
+        )
         self._may_read, self._has_link = asyncio.Event(), asyncio.Event()
         self._is_tick_due = self._has_written = self._holds_requests = False
 

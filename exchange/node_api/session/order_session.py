@@ -18,10 +18,10 @@ from typing import Any
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.cancellation import cancel_until_done
 from exchange.errors import NotServing
-from exchange.node_api.session.gathering import Gathering
 from exchange.node_api.session.logged_session import close_session, open_session
-from exchange.node_api.session.pending import RESPONSE_BYTES_MAX, HeldEvents, Pending
+from exchange.node_api.session.pending import RESPONSE_BYTES_MAX, HeldEvents, PendingMessage
 from exchange.node_api.session.session_machine import SessionMachine
+from exchange.node_api.session.submission_batcher import SubmissionBatcher
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
 from exchange.rpc.request_stream import HEAR_S
@@ -49,9 +49,9 @@ class OrderSession:
         call: Call,
         member_id: int,
         *,
-        gathering: Gathering | None = None,
+        gathering: SubmissionBatcher | None = None,
     ) -> None:
-        self._gathering = gathering or Gathering(core)
+        self._gathering = gathering or SubmissionBatcher(core)
         self._core = core
         self._codec = codec
         self._machine = machine
@@ -59,7 +59,7 @@ class OrderSession:
         self._member_id = member_id
         self._session_id = 0
         self._logged_on = asyncio.Event()
-        self._pending: deque[Pending] = deque()
+        self._pending: deque[PendingMessage] = deque()
         self._held = HeldEvents()
         self._progress = asyncio.Event()
         self._may_read = asyncio.Event()
@@ -169,7 +169,7 @@ class OrderSession:
             # A refusal ends the session, which may cancel its orders: not for the loss of a node
             # that the market does without.
             await self._core.until_leased()
-            pending = Pending(message, self._held, lambda _: self._progress.set())
+            pending = PendingMessage(message, self._held, lambda _: self._progress.set())
             self._pending.append(pending)
             self._gathering.submit(pending, self._member_id)
             while not self._machine.may_read or self._held.is_full:

@@ -9,7 +9,7 @@ from exchange.errors import ClientFault, ExchangeError, NotServing, Overloaded
 from exchange.model.batches.batch import Outcome
 from exchange.model.command import LOWERS_RISK
 from exchange.model.wire.codec import split_commands
-from exchange.rpc.access.access_log import ORIGIN, Origin
+from exchange.rpc.access.access_log import ORIGIN, RequestOrigin
 from exchange.rpc.ports import Core, Orders
 from exchange.rpc.translate.order_codec import RefusedCommand, SessionMessage
 
@@ -36,7 +36,7 @@ class HeldEvents:
         return self.bytes > WAITING_BYTES_MAX
 
 
-class Pending:
+class PendingMessage:
     """A session's message of order commands that is submitted and awaits its outcome.
 
     It uses a callback, because a future costs three more loop turns.
@@ -49,7 +49,7 @@ class Pending:
     __slots__ = ("_bytes", "_held", "_on_done", "_outcome", "error", "is_done", "message")
 
     def __init__(
-        self, message: SessionMessage, held: HeldEvents, on_done: Callable[[Pending], object]
+        self, message: SessionMessage, held: HeldEvents, on_done: Callable[[PendingMessage], object]
     ) -> None:
         self.message = message
         self.error: ExchangeError | None = None
@@ -108,7 +108,9 @@ class Pending:
         self._on_done(self)
 
 
-def submit_all(core: Core, messages: list[tuple[Pending, int, Origin | None]]) -> None:
+def submit_all(
+    core: Core, messages: list[tuple[PendingMessage, int, RequestOrigin | None]]
+) -> None:
     """Submit the messages of several callers, each with its member and origin, in this order.
 
     They are one submission, unless the callers could get different answers.

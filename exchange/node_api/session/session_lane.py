@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.cancellation import cancel_until_done
 from exchange.errors import ClientFault, ExchangeError
-from exchange.node_api.session.lane import Lane, Rights, Trunk
+from exchange.node_api.session.lane import ChannelState, Lane, LanePermit
 from exchange.node_api.session.logged_session import close_session, open_session
-from exchange.node_api.session.pending import Pending
+from exchange.node_api.session.pending import PendingMessage
 from exchange.node_api.session.session_machine import IN_FLIGHT_MESSAGES
 from exchange.rpc.translate.header import response_header
 from exchange.rpc.translate.order_codec import SessionMessage
@@ -25,10 +25,10 @@ class SessionLane(Lane):
 
     rpc = "OrderSession"
 
-    def __init__(self, trunk: Trunk, number: int, terms: pb.LaneOpen) -> None:
+    def __init__(self, trunk: ChannelState, number: int, terms: pb.LaneOpen) -> None:
         super().__init__(trunk, number, terms)
         self._session_id = 0
-        self._pending: deque[Pending] = deque()
+        self._pending: deque[PendingMessage] = deque()
         self._closed: asyncio.Future[str] = asyncio.get_running_loop().create_future()
         self._settled = asyncio.Event()
 
@@ -57,19 +57,19 @@ class SessionLane(Lane):
             return
         self.trunk.unsubmitted.append((self.expect(message), self.member_id, self.origin))
 
-    def expect(self, message: SessionMessage) -> Pending:
+    def expect(self, message: SessionMessage) -> PendingMessage:
         """Answer a message after the earlier ones."""
-        pending = Pending(message, self.trunk.held, self._on_done)
+        pending = PendingMessage(message, self.trunk.held, self._on_done)
         self._pending.append(pending)
         self.owe(len(message.request_nos) or 1)
         return pending
 
-    def rights(self) -> Rights | None:
+    def rights(self) -> LanePermit | None:
         """The session's rights; None once it has ended."""
         self.recheck()
         if self._closed.done() or not self._session_id:
             return None
-        return Rights(self.member_id, self._session_id, omits_reports=self.terms.omit_reports)
+        return LanePermit(self.member_id, self._session_id, omits_reports=self.terms.omit_reports)
 
     def close(self, reason: str) -> None:
         """Take no more commands, and log the end once the earlier ones are done."""
@@ -108,7 +108,7 @@ class SessionLane(Lane):
             await self._settled.wait()
         await close_session(core, self.call.shutdown, self._session_id, self._closed.result())
 
-    def _on_done(self, _: Pending) -> None:
+    def _on_done(self, _: PendingMessage) -> None:
         self.trunk.put(self._answers)
         self._settled.set()
 

@@ -7,7 +7,7 @@ from contextlib import aclosing
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.cancellation import cancel_until_done
-from exchange.node_api.session.lane import Lane, Trunk
+from exchange.node_api.session.lane import ChannelState, Lane
 
 UNWRITTEN_BYTES_MAX = 1 << 16
 """Read ahead of the channel, whatever credit the client gives."""
@@ -19,7 +19,7 @@ class StreamLane(Lane):
     Without credit the stream is not read, so its feed treats it as any slow reader.
     """
 
-    def __init__(self, trunk: Trunk, number: int, terms: pb.LaneOpen) -> None:
+    def __init__(self, trunk: ChannelState, number: int, terms: pb.LaneOpen) -> None:
         super().__init__(trunk, number, terms)
         self.rpc = terms.stream_rpc
         self._credit = 0

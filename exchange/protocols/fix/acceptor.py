@@ -14,17 +14,17 @@ from typing import Generic, Protocol, TypeVar
 
 from exchange.cancellation import cancel_until_done
 from exchange.protocols.fix import codec
-from exchange.protocols.fix.codec import FIX42, FIX44, FIXT11, Message
-from exchange.protocols.fix.connection import Application, Commit, Connection, Flusher
+from exchange.protocols.fix.codec import FIX42, FIX44, FIXT11, FixMessage
+from exchange.protocols.fix.connection import Application, Commit, FixConnection, GroupCommitter
 from exchange.protocols.fix.journal import Journal, commit_each
 from exchange.protocols.fix.session import (
     LOGON_TIMEOUT_S,
     LOGOUT_TIMEOUT_S,
-    Session,
+    FixSession,
     SessionId,
     check_sending_time,
 )
-from exchange.protocols.fix.validation import STRICT, SessionRejectError, Tolerance, validate
+from exchange.protocols.fix.validation import STRICT, SessionRejectError, TagTolerance, validate
 
 log = logging.getLogger("lockstep.fix")
 
@@ -43,19 +43,21 @@ class LogonRefusedError(Exception):
         self.silent = silent
 
 
-class Host(Protocol[User]):
+class AcceptorHost(Protocol[User]):
     """What a FIX acceptor needs from its owner: authentication, journal and application.
 
     The first two methods may raise LogonRefusedError.
     """
 
-    async def authenticate(self, logon: Message, connection: Connection) -> User:
+    async def authenticate(self, logon: FixMessage, connection: FixConnection) -> User:
         """Say who logs on. Change nothing: the session may be in use."""
 
-    def journal(self, user: User, logon: Message) -> Journal:
+    def journal(self, user: User, logon: FixMessage) -> Journal:
         """Open the session's journal."""
 
-    def application(self, user: User, session: Session, connection: Connection) -> Application:
+    def application(
+        self, user: User, session: FixSession, connection: FixConnection
+    ) -> Application:
         """Make the application. It may send once its `run` is called."""
 
 
@@ -71,22 +73,22 @@ class Acceptor(Generic[User]):
     def __init__(
         self,
         comp_id: str,
-        host: Host[User],
+        host: AcceptorHost[User],
         *,
         tls: ssl.SSLContext | None = None,
         clock: Callable[[], float] = time.time,
         commit: Commit = commit_each,
-        tolerance: Callable[[str], Tolerance] = lambda _: STRICT,
+        tolerance: Callable[[str], TagTolerance] = lambda _: STRICT,
     ) -> None:
         self._tolerance = tolerance
-        self.connections: dict[str, Connection] = {}
+        self.connections: dict[str, FixConnection] = {}
         self._comp_id = comp_id
         self._host = host
         self._tls = tls
         self._clock = clock
-        self._flusher = Flusher(commit)
-        self._tasks: dict[Connection, asyncio.Task[None]] = {}
-        self._pending: dict[Connection, str] = {}
+        self._flusher = GroupCommitter(commit)
+        self._tasks: dict[FixConnection, asyncio.Task[None]] = {}
+        self._pending: dict[FixConnection, str] = {}
 
     async def serve(self, listener: socket.socket) -> None:
         """Accept on a listening socket until cancelled, then log every session out."""
@@ -101,7 +103,7 @@ class Acceptor(Generic[User]):
                     continue
                 if len(self._pending) >= PENDING_MAX:
                     self._evict()
-                connection = Connection(self._flusher)
+                connection = FixConnection(self._flusher)
                 self._pending[connection] = address[0]
                 self._tasks[connection] = asyncio.create_task(self._run(connection, accepted))
                 await asyncio.sleep(0)  # the task takes over the socket
@@ -133,7 +135,7 @@ class Acceptor(Generic[User]):
                 cancel_until_done(task)
             await asyncio.wait(tasks)
 
-    async def _run(self, connection: Connection, accepted: socket.socket) -> None:
+    async def _run(self, connection: FixConnection, accepted: socket.socket) -> None:
         address = self._pending[connection]
         try:
             async with asyncio.timeout(LOGON_TIMEOUT_S):
@@ -148,7 +150,7 @@ class Acceptor(Generic[User]):
                 user, journal = await self._admit(logon, connection)
             del self._pending[connection]
             identity = SessionId(logon[8], self._comp_id, logon[49])
-            session = Session(identity, journal, self._clock)
+            session = FixSession(identity, journal, self._clock)
             session.tolerance = self._tolerance(identity.remote)
             await self._run_session(user, session, connection)
         except (LogonRefusedError, SessionRejectError, OSError) as error:
@@ -161,7 +163,7 @@ class Acceptor(Generic[User]):
             if hasattr(connection, "transport"):
                 connection.close()
 
-    def _checked(self, first: Message | str) -> Message:
+    def _checked(self, first: FixMessage | str) -> FixMessage:
         if isinstance(first, str):
             raise LogonRefusedError(first)
         if first[35] != "A" or first[8] not in {FIX42, FIX44, FIXT11}:
@@ -174,7 +176,7 @@ class Acceptor(Generic[User]):
             raise LogonRefusedError("SenderCompID must be 1 to 64 printable ASCII characters")
         return first
 
-    async def _admit(self, logon: Message, connection: Connection) -> tuple[User, Journal]:
+    async def _admit(self, logon: FixMessage, connection: FixConnection) -> tuple[User, Journal]:
         try:
             user = await self._host.authenticate(logon, connection)
             while (previous := self.connections.get(logon[49])) is not None:
@@ -192,7 +194,9 @@ class Acceptor(Generic[User]):
                 connection.transport.write(codec.to_wire(codec.frame(logon[8], logout)))
             raise
 
-    async def _run_session(self, user: User, session: Session, connection: Connection) -> None:
+    async def _run_session(
+        self, user: User, session: FixSession, connection: FixConnection
+    ) -> None:
         application = self._host.application(user, session, connection)
         session.on_message = application.on_message
         session.journal.log("event", f"connected from {connection.peer}")

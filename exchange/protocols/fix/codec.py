@@ -46,7 +46,7 @@ class TooLargeError(Exception):
     """A FIX message exceeds the size limit. The stream cannot be read further."""
 
 
-class Message(dict[int, str]):
+class FixMessage(dict[int, str]):
     """A received FIX message, as values by tag. For repeated tags use `group` or `every`.
 
     Attributes:
@@ -82,7 +82,7 @@ class Message(dict[int, str]):
         return "".join(f"{tag}={'***' if tag in _SECRETS else text}\x01" for tag, text in pairs)
 
 
-class Decoder:
+class FixDecoder:
     """Splits a byte stream into FIX messages."""
 
     def __init__(self, bytes_max: int = MESSAGE_BYTES_MAX) -> None:
@@ -95,13 +95,13 @@ class Decoder:
         self._buffer = self._buffer[self._at :] + data.decode("latin-1")
         self._at = 0
 
-    def next_message(self) -> Message | None:
+    def next_message(self) -> FixMessage | None:
         """The next message, or None until more arrives. Raises GarbledError or TooLargeError."""
         buffer = self._buffer
         if self._at == len(buffer):
             return None
-        message: Message | None = NATIVE and NATIVE.parse(
-            buffer, self._at, self.bytes_max, Message, _DATA_TAGS
+        message: FixMessage | None = NATIVE and NATIVE.parse(
+            buffer, self._at, self.bytes_max, FixMessage, _DATA_TAGS
         )
         if message is not None:
             self._at += len(message.raw)
@@ -130,7 +130,7 @@ class Decoder:
         return parse(buffer[begin : self._at])
 
 
-def parse(raw: str) -> Message:
+def parse(raw: str) -> FixMessage:
     """The fields of one frame. Raises GarbledError."""
     parts = raw[:-1].replace("=", SOH).split(SOH)
     texts = parts[1::2]
@@ -140,7 +140,7 @@ def parse(raw: str) -> Message:
     tags = _plain_tags(names) if is_plain and len(names) <= 10 * CACHED_FIELDS_MAX else None
     if tags is None:
         tags, texts = _scan(SOH + raw)
-    message = Message(zip(tags, texts))  # noqa: B905 - equal by construction, and strict is slow
+    message = FixMessage(zip(tags, texts))  # noqa: B905 - equal by construction, and strict is slow
     message.raw, message.tags, message.texts = raw, tags, texts
     return message
 

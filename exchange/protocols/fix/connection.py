@@ -9,13 +9,13 @@ from typing import Any, Protocol, cast
 
 from exchange.protocols.fix.codec import (
     MESSAGE_BYTES_MAX,
-    Decoder,
+    FixDecoder,
+    FixMessage,
     GarbledError,
-    Message,
     TooLargeError,
 )
 from exchange.protocols.fix.journal import commit_each
-from exchange.protocols.fix.session import ACTIVE, CLOSED, Session
+from exchange.protocols.fix.session import ACTIVE, CLOSED, FixSession
 
 log = logging.getLogger("lockstep.fix")
 
@@ -35,27 +35,27 @@ Commit = Callable[[Sequence[Any]], Mapping[Any, Exception]]
 class Application(Protocol):
     """The handler of the application messages of one logged-on FIX session."""
 
-    def on_message(self, message: Message) -> None:
+    def on_message(self, message: FixMessage) -> None:
         """Take the next application message or Reject (3)."""
 
     async def run(self) -> None:
         """Work until the connection's `closed` is set."""
 
 
-class Flusher:
+class GroupCommitter:
     """Group commit for FIX connections: it commits their journals together, then writes."""
 
     def __init__(self, commit: Commit = commit_each) -> None:
         self._commit = commit
-        self._due: dict[Connection, None] = {}
+        self._due: dict[FixConnection, None] = {}
 
-    def add(self, connection: Connection) -> None:
+    def add(self, connection: FixConnection) -> None:
         """Flush a connection in the next turn of the loop, or with others in the one after."""
         if not self._due:
             connection.loop.call_soon(self._gather, connection.loop)
         self._due[connection] = None
 
-    def flush(self, connections: Sequence[Connection]) -> None:
+    def flush(self, connections: Sequence[FixConnection]) -> None:
         """Flush connections now."""
         failed = self._commit([each.session.journal for each in connections])
         stored = [each for each in connections if each.write(failed.get(each.session.journal))]
@@ -74,7 +74,7 @@ class Flusher:
         self.flush(list(due))
 
 
-class Connection(asyncio.Protocol):
+class FixConnection(asyncio.Protocol):
     """The asyncio socket of one FIX session. Until `attach`, it reads only the first message.
 
     Attributes:
@@ -85,24 +85,24 @@ class Connection(asyncio.Protocol):
     """
 
     transport: asyncio.Transport
-    session: Session
+    session: FixSession
 
-    def __init__(self, flusher: Flusher | None = None) -> None:
+    def __init__(self, flusher: GroupCommitter | None = None) -> None:
         self.loop = asyncio.get_running_loop()
-        self._flusher = flusher or Flusher()
+        self._flusher = flusher or GroupCommitter()
         self._after_commit: dict[Callable[[], None], None] = {}
-        self.first: asyncio.Future[Message | str] = self.loop.create_future()
+        self.first: asyncio.Future[FixMessage | str] = self.loop.create_future()
         self.writable = asyncio.Event()
         self.logged_on = asyncio.Event()
         self.closed = asyncio.Event()
         self.writable.set()
         self.peer = ""
-        self._decoder = Decoder(LOGON_BYTES_MAX)
+        self._decoder = FixDecoder(LOGON_BYTES_MAX)
         self._is_attached = self._is_held = self._is_behind = self._is_receive_due = False
         self._stalled_at = 0.0
         self._garbled = self._bytes_before_logon = 0
 
-    def attach(self, session: Session) -> None:
+    def attach(self, session: FixSession) -> None:
         """Run a session on this socket, starting with what has been received."""
         self.session = session
         session.on_output = self._flush_soon
@@ -110,7 +110,7 @@ class Connection(asyncio.Protocol):
         self._decoder.bytes_max = MESSAGE_BYTES_MAX
         if self.closed.is_set():
             session.close("connection closed")
-        elif self.first.done() and isinstance(first := self.first.result(), Message):
+        elif self.first.done() and isinstance(first := self.first.result(), FixMessage):
             session.receive(first)
         self.data_received(b"")
         self._set_reading()

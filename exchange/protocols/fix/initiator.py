@@ -5,20 +5,20 @@ from __future__ import annotations
 import asyncio
 import ssl
 
-from exchange.protocols.fix.connection import Connection
-from exchange.protocols.fix.session import Session
+from exchange.protocols.fix.connection import FixConnection
+from exchange.protocols.fix.session import FixSession
 
 
 async def connect(
-    host: str, port: int, session: Session, *, tls: ssl.SSLContext | None = None
-) -> Connection:
+    host: str, port: int, session: FixSession, *, tls: ssl.SSLContext | None = None
+) -> FixConnection:
     """Run a session on which `logon` has been called; return once it is logged on.
 
     Raises:
         OSError: no connection, or the Logon was refused. The message gives the reason.
     """
     loop = asyncio.get_running_loop()
-    _, connection = await loop.create_connection(Connection, host, port, ssl=tls)
+    _, connection = await loop.create_connection(FixConnection, host, port, ssl=tls)
     connection.attach(session)
     ends = [asyncio.create_task(end.wait()) for end in (connection.logged_on, connection.closed)]
     try:

@@ -20,7 +20,7 @@ Writer = Callable[..., str | None]
 """Takes the message, price decimals, price offset, quantity decimals, then any arguments."""
 
 
-class Kind(IntEnum):
+class TemplateFieldKind(IntEnum):
     """The type of a field in a native FIX encoding template.
 
     All after ARGUMENT read a field of the message.
@@ -36,7 +36,7 @@ class Kind(IntEnum):
     TIME = 7
 
 
-class Step(NamedTuple):
+class TemplateField(NamedTuple):
     """One field or literal of a template by which native code encodes a FIX message.
 
     Attributes:
@@ -47,14 +47,14 @@ class Step(NamedTuple):
     """
 
     form: str
-    kind: Kind = Kind.LITERAL
+    kind: TemplateFieldKind = TemplateFieldKind.LITERAL
     source: str | int = 0
     absent: str | None = None
     codes: Mapping[int, str] = {}
 
 
 def writer(
-    steps: Iterable[Step],
+    steps: Iterable[TemplateField],
     numbers: Mapping[str, int],
     ignored: Iterable[str],
     record: type[msgspec.Struct],

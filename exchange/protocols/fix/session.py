@@ -17,7 +17,7 @@ from exchange.protocols.fix.codec import (
     FIXT11,
     SOH,
     Field,
-    Message,
+    FixMessage,
     fields,
     frame,
     millis_timestamp,
@@ -34,8 +34,8 @@ from exchange.protocols.fix.validation import (
     HEADER,
     SESSION_BODIES,
     STRICT,
-    Reason,
     SessionRejectError,
+    SessionRejectReason,
     validate,
 )
 
@@ -70,7 +70,7 @@ class SessionId(NamedTuple):
     remote: str
 
 
-class State(Enum):
+class FixSessionState(Enum):
     """The state of a FIX session on its connection, from awaiting the Logon to closed."""
 
     AWAITING_LOGON = auto()
@@ -79,10 +79,12 @@ class State(Enum):
     CLOSED = auto()
 
 
-AWAITING_LOGON, ACTIVE, LOGGING_OUT, CLOSED = State  # a global is faster than an enum attribute
+AWAITING_LOGON, ACTIVE, LOGGING_OUT, CLOSED = (
+    FixSessionState  # a global is faster than an enum attribute
+)
 
 
-class Session:
+class FixSession:
     """The FIX session state machine of one connection: sequence numbers, resends, heartbeats.
 
     Attributes:
@@ -102,7 +104,7 @@ class Session:
         self.state = AWAITING_LOGON
         self.heartbeat_s = 0
         self.close_reason = ""
-        self.on_message: Callable[[Message], None] = lambda _: None
+        self.on_message: Callable[[FixMessage], None] = lambda _: None
         self.on_output: Callable[[], None] = lambda: None
         self._clock = clock
         self._sent_at = self._received_at = self._asked_at = clock()
@@ -139,7 +141,7 @@ class Session:
         if resend:
             self.journal.keep(self.journal.next_out - 1, text)
 
-    def business_reject(self, message: Message, reason: int, text: str, ref: str = "") -> None:
+    def business_reject(self, message: FixMessage, reason: int, text: str, ref: str = "") -> None:
         """Answer with a BusinessMessageReject (j)."""
         if self.identity.begin_string == FIX42 and reason > _FIX42_BUSINESS_REASON_MAX:
             reason = 0
@@ -212,7 +214,7 @@ class Session:
                 self._send_admin("2", (7, self._gap_start), (16, 0))
             self._asked_at, self._gap_start = now, self.journal.next_in
 
-    def receive(self, message: Message) -> None:
+    def receive(self, message: FixMessage) -> None:
         """Take one message from the counterparty."""
         if self.state is CLOSED:
             return
@@ -244,14 +246,14 @@ class Session:
             if self._early:
                 self._release()
 
-    def _check_origin(self, message: Message, now: float) -> None:
+    def _check_origin(self, message: FixMessage, now: float) -> None:
         local, remote = self._local, self._remote
         if (message.get(49) or remote) != remote or (message.get(56) or local) != local:
             text = f"SenderCompID (49) must be {remote} and TargetCompID (56) {local}"
-            raise SessionRejectError(Reason.COMP_ID, None, text)
+            raise SessionRejectError(SessionRejectReason.COMP_ID, None, text)
         check_sending_time(message, now)
 
-    def _handle_on_arrival(self, message: Message, seq: int) -> bool:
+    def _handle_on_arrival(self, message: FixMessage, seq: int) -> bool:
         """Handle the messages that do not wait for a gap to be filled."""
         msg_type = message[35]
         is_reset = msg_type == "4" and message.get(123) != "Y"
@@ -275,7 +277,7 @@ class Session:
                 self._hold(seq, "")
         return True
 
-    def _handle_in_sequence(self, message: Message, seq: int) -> None:
+    def _handle_in_sequence(self, message: FixMessage, seq: int) -> None:
         validate(message, self.tolerance)
         if _POSS_DUP in message:
             _is_poss_dup(message)
@@ -288,7 +290,7 @@ class Session:
         elif msg_type != "0":
             self.on_message(message)
 
-    def _on_logon(self, message: Message, seq: int) -> None:
+    def _on_logon(self, message: FixMessage, seq: int) -> None:
         journal, resets = self.journal, message.get(141) == "Y"
         is_answer, self._logon_sent = self._logon_sent, False
         if problem := self._logon_problem(message, seq):
@@ -319,7 +321,7 @@ class Session:
                 self._gap_start, self._gap_end = journal.next_in, seq - 1
             self._hold(seq, "")
 
-    def _logon_problem(self, message: Message, seq: int) -> str:
+    def _logon_problem(self, message: FixMessage, seq: int) -> str:
         resets = message.get(141) == "Y"
         if self.state is LOGGING_OUT or (self.state is ACTIVE and not resets):
             return "the session is already logged on"
@@ -335,7 +337,7 @@ class Session:
         newest = self.journal.next_out - 1
         if first < 1 or 0 < last < first:
             text = f"is {first}; use 1 up to EndSeqNo (16)"
-            raise SessionRejectError(Reason.WRONG_VALUE, 7, text)
+            raise SessionRejectError(SessionRejectReason.WRONG_VALUE, 7, text)
         if len(self._resends) >= 2 * RESENDS_MAX:
             self._resends.clear()
             self.abort(f"more than {RESENDS_MAX} ResendRequests are outstanding")
@@ -392,7 +394,7 @@ class Session:
     def _advance(self, new_seq: int, least: int) -> None:
         if new_seq < least:
             text = f"NewSeqNo (36) is {new_seq}; it must be at least {least}"
-            raise SessionRejectError(Reason.WRONG_VALUE, None, text)
+            raise SessionRejectError(SessionRejectReason.WRONG_VALUE, None, text)
         self.journal.next_in = new_seq
         for seq in [seq for seq in self._early if seq < new_seq]:
             self._early_bytes -= _held_size(self._early.pop(seq))
@@ -410,18 +412,21 @@ class Session:
     def _too_low(self, seq: int) -> None:
         self.abort(f"MsgSeqNum too low, expecting {self.journal.next_in} but received {seq}")
 
-    def _reject(self, message: Message, seq: int, error: SessionRejectError) -> None:
+    def _reject(self, message: FixMessage, seq: int, error: SessionRejectError) -> None:
         if self.state is AWAITING_LOGON:
             self.abort(str(error))
             return
         msg_type = message.texts[2][:20]
         if msg_type != "4" or message.get(123) == "Y":
             self._consume(seq)
-        has_code = self.identity.begin_string != FIX42 or error.reason <= Reason.INVALID_MSG_TYPE
+        has_code = (
+            self.identity.begin_string != FIX42
+            or error.reason <= SessionRejectReason.INVALID_MSG_TYPE
+        )
         code = error.reason if has_code else None
         body = fields((45, seq), (58, error), (371, error.tag), (372, msg_type), (373, code))
         self.send("3", reverse_route(message, self.route) + body)
-        if error.reason in {Reason.COMP_ID, Reason.SENDING_TIME}:
+        if error.reason in {SessionRejectReason.COMP_ID, SessionRejectReason.SENDING_TIME}:
             self.close_reason = str(error)
             self.logout()
 
@@ -452,25 +457,25 @@ class Session:
         return text
 
 
-def check_sending_time(message: Message, now: float) -> None:
+def check_sending_time(message: FixMessage, now: float) -> None:
     """Raise SessionRejectError if the counterparty's clock is too far from ours."""
     sent_ns = timestamp_ns(message.get(52, ""))
     if sent_ns is not None and abs(sent_ns / 1e9 - now) > CLOCK_SKEW_S:
         text = f"SendingTime (52) {message[52]} is over {CLOCK_SKEW_S} s from {timestamp(now)} UTC"
-        raise SessionRejectError(Reason.SENDING_TIME, None, text)
+        raise SessionRejectError(SessionRejectReason.SENDING_TIME, None, text)
 
 
-def _is_poss_dup(message: Message) -> bool:
+def _is_poss_dup(message: FixMessage) -> bool:
     """Whether PossDupFlag is set. Raises SessionRejectError if OrigSendingTime does not fit."""
     if message.get(43) != "Y":
         return False
     if message[35] != "4":
         if Tag.OrigSendingTime not in message:
             text = "is required with PossDupFlag (43)"
-            raise SessionRejectError(Reason.REQUIRED_TAG_MISSING, 122, text)
+            raise SessionRejectError(SessionRejectReason.REQUIRED_TAG_MISSING, 122, text)
         if (timestamp_ns(message[122]) or 0) > (timestamp_ns(message.get(52, "")) or 0):
             text = "OrigSendingTime (122) is later than SendingTime (52)"
-            raise SessionRejectError(Reason.SENDING_TIME, None, text)
+            raise SessionRejectError(SessionRejectReason.SENDING_TIME, None, text)
     return True
 
 

@@ -17,7 +17,7 @@ from exchange.protocols.fix.codec import (
     CACHED_FIELDS_MAX,
     FIX42,
     FIXT11,
-    Message,
+    FixMessage,
     timestamp_ns,
     whole_number,
 )
@@ -26,7 +26,7 @@ from exchange.protocols.fix.tags import NAMES, Tag, named
 GROUP_ENTRIES_MAX = 1000
 
 
-class Reason(IntEnum):
+class SessionRejectReason(IntEnum):
     """The values of FIX's SessionRejectReason (373)."""
 
     INVALID_TAG = 0
@@ -47,20 +47,20 @@ class Reason(IntEnum):
 class SessionRejectError(Exception):
     """A FIX message must be answered with a session-level Reject (3)."""
 
-    def __init__(self, reason: Reason, tag: int | None, text: str) -> None:
+    def __init__(self, reason: SessionRejectReason, tag: int | None, text: str) -> None:
         super().__init__(text if tag is None else f"{named(tag)} {text}")
         self.reason = reason
         self.tag = tag
 
 
-class Tolerance(NamedTuple):
+class TagTolerance(NamedTuple):
     """The unknown tags that a FIX session ignores instead of rejecting the message."""
 
     any_tag: bool = False
     tags: frozenset[int] = frozenset()
 
 
-STRICT = Tolerance()
+STRICT = TagTolerance()
 
 
 def _tags(text: str) -> tuple[int, ...]:
@@ -128,7 +128,7 @@ _TAG_MAX = 50_002
 _MSG_TYPE = re.compile(r"[0-9A-Za-z]|[A-E][A-Z]|U\w{1,8}")
 
 
-class Format(IntEnum):
+class FieldFormat(IntEnum):
     """The formats of FIX field values that the native codec can validate."""
 
     WHOLE_NUMBER = 0
@@ -137,50 +137,57 @@ class Format(IntEnum):
     TIMESTAMP = 3
 
 
-Rule = Format | frozenset[str]
+Rule = FieldFormat | frozenset[str]
 
 
-class Check(NamedTuple):
+class FieldCheck(NamedTuple):
     """The validation of one FIX field's value, with the reject reason if it fails.
 
     Whatever follows the native codec's `rule` must pass `accepts`.
     """
 
     accepts: Callable[[str], object]
-    reason: Reason
+    reason: SessionRejectReason
     expected: str
     rule: Rule
 
 
-def _format(tags: str, pattern: str, expected: str, rule: Rule) -> dict[int, Check]:
-    check = Check(re.compile(pattern).fullmatch, Reason.WRONG_FORMAT, expected, rule)
+def _format(tags: str, pattern: str, expected: str, rule: Rule) -> dict[int, FieldCheck]:
+    check = FieldCheck(
+        re.compile(pattern).fullmatch, SessionRejectReason.WRONG_FORMAT, expected, rule
+    )
     return dict.fromkeys(_tags(tags), check)
 
 
-def _one_of(values: str) -> Check:
+def _one_of(values: str) -> FieldCheck:
     listed = frozenset(values.split())
-    return Check(listed.__contains__, Reason.WRONG_VALUE, f"one of {values}", listed)
+    return FieldCheck(
+        listed.__contains__, SessionRejectReason.WRONG_VALUE, f"one of {values}", listed
+    )
 
 
-_CHECKS: dict[int, Check] = {
+_CHECKS: dict[int, FieldCheck] = {
     **_format(
         "7 16 36 45 108 264 265 298 321 369 383 559 569 585 789 20005",
         r"\d{1,18}",
         "a whole number",
-        Format.WHOLE_NUMBER,
+        FieldFormat.WHOLE_NUMBER,
     ),
     **_format("43 97 123 141 266 464 8013 9406 20001", "[YN]", "Y or N", frozenset("YN")),
-    **_format("75 432", r"\d{8}", "YYYYMMDD", Format.DATE),
+    **_format("75 432", r"\d{8}", "YYYYMMDD", FieldFormat.DATE),
     **_format(
         "38 44 53 99 110 111 132 133 134 135 152 210 211 293 294 1138",
         r"-?(?:\d{1,40}(?:\.\d{0,40})?|\.\d{1,40})",
         "a decimal number without exponent or plus sign",
-        Format.DECIMAL,
+        FieldFormat.DECIMAL,
     ),
     **dict.fromkeys(
         (52, 60, 62, 122, 126, 367),
-        Check(
-            timestamp_ns, Reason.WRONG_FORMAT, "YYYYMMDD-HH:MM:SS[.sss] in UTC", Format.TIMESTAMP
+        FieldCheck(
+            timestamp_ns,
+            SessionRejectReason.WRONG_FORMAT,
+            "YYYYMMDD-HH:MM:SS[.sss] in UTC",
+            FieldFormat.TIMESTAMP,
         ),
     ),
     21: _one_of("1 2 3"),
@@ -201,11 +208,13 @@ Plan = tuple[tuple[tuple[int, Rule], ...], list[tuple[int, int]]]
 """By field position: the rules of values, and the entries found in each group."""
 
 
-def validate(message: Message, tolerance: Tolerance = STRICT) -> None:
+def validate(message: FixMessage, tolerance: TagTolerance = STRICT) -> None:
     """Raise SessionRejectError for the first fault of a message."""
     tags, texts = message.tags, message.texts
     if not all(texts):
-        raise SessionRejectError(Reason.NO_VALUE, tags[texts.index("")], "has no value")
+        raise SessionRejectError(
+            SessionRejectReason.NO_VALUE, tags[texts.index("")], "has no value"
+        )
     plan = _cached_plan if len(tags) <= CACHED_FIELDS_MAX else _plan
     rules, groups = plan(texts[0], texts[2], tags, tolerance)
     for at, _ in () if NATIVE and NATIVE.passes(texts, rules) else rules:
@@ -215,14 +224,14 @@ def validate(message: Message, tolerance: Tolerance = STRICT) -> None:
     for at, count in groups:
         if whole_number(texts[at]) != count:
             text = f"is {texts[at][:50]!r}, but {count} entries follow"
-            raise SessionRejectError(Reason.GROUP_COUNT, tags[at], text)
+            raise SessionRejectError(SessionRejectReason.GROUP_COUNT, tags[at], text)
 
 
-def _plan(version: str, msg_type: str, tags: tuple[int, ...], tolerance: Tolerance) -> Plan:
+def _plan(version: str, msg_type: str, tags: tuple[int, ...], tolerance: TagTolerance) -> Plan:
     """Check all that depends on the tag sequence alone."""
     if not _MSG_TYPE.fullmatch(msg_type):
         text = f"MsgType (35) {msg_type[:50]!r} is not a FIX message type"
-        raise SessionRejectError(Reason.INVALID_MSG_TYPE, None, text)
+        raise SessionRejectError(SessionRejectReason.INVALID_MSG_TYPE, None, text)
     is_known = msg_type in _REQUIRED or msg_type in SESSION_BODIES or msg_type == "H"
     single = _SINGLE.difference(_REPEATABLE.get(msg_type, ())) if is_known else _SINGLE & HEADER
     seen: set[int] = set()
@@ -234,17 +243,19 @@ def _plan(version: str, msg_type: str, tags: tuple[int, ...], tolerance: Toleran
             continue
         if own_section < section:
             text = "is out of order; send header, body, then trailer"
-            raise SessionRejectError(Reason.OUT_OF_ORDER, tag, text)
+            raise SessionRejectError(SessionRejectReason.OUT_OF_ORDER, tag, text)
         section = own_section
         if tag in seen and tag in single:
-            raise SessionRejectError(Reason.REPEATED_TAG, tag, "appears more than once")
+            raise SessionRejectError(
+                SessionRejectReason.REPEATED_TAG, tag, "appears more than once"
+            )
         seen.add(tag)
         if undefined:
             raise undefined
     of_version = _REQUIRED_IN.get((version, msg_type), ())
     for tag in (49, 56, 52, *_REQUIRED.get(msg_type, ()), *of_version):
         if tag not in seen:
-            raise SessionRejectError(Reason.REQUIRED_TAG_MISSING, tag, "is required")
+            raise SessionRejectError(SessionRejectReason.REQUIRED_TAG_MISSING, tag, "is required")
     checked = _CHECKS.keys() if is_known else _CHECKS.keys() & HEADER
     rules = tuple((at, _CHECKS[tag].rule) for at, tag in enumerate(tags) if tag in checked)
     return rules, _count_groups(tags, _GROUPS | _OWN_GROUPS.get(msg_type, {}))
@@ -258,10 +269,12 @@ def _undefined(version: str, msg_type: str, tag: int) -> SessionRejectError | No
     tag_max = _FIX44_TAG_MAX if version != FIXT11 or body else _TAG_MAX
     is_standard = 0 < tag <= tag_max and tag not in USER_DEFINED
     if not (is_standard or tag in NAMES or tag in _SESSION_TAGS):
-        return SessionRejectError(Reason.INVALID_TAG, tag, "is not a known tag; leave it out")
+        return SessionRejectError(
+            SessionRejectReason.INVALID_TAG, tag, "is not a known tag; leave it out"
+        )
     if body and tag not in body:
         text = f"is not defined for MsgType {msg_type}"
-        return SessionRejectError(Reason.TAG_NOT_DEFINED, tag, text)
+        return SessionRejectError(SessionRejectReason.TAG_NOT_DEFINED, tag, text)
     return None
 
 
@@ -275,9 +288,9 @@ def _count_groups(tags: tuple[int, ...], groups: dict[int, int]) -> list[tuple[i
         elif (start := open_at.get(tag)) is not None:
             if not counts[start] and at != start + 1:
                 text = f"must be followed by {named(tag)}"
-                raise SessionRejectError(Reason.GROUP_ORDER, tags[start], text)
+                raise SessionRejectError(SessionRejectReason.GROUP_ORDER, tags[start], text)
             counts[start] += 1
             if counts[start] > GROUP_ENTRIES_MAX:
                 text = f"has more than {GROUP_ENTRIES_MAX} entries"
-                raise SessionRejectError(Reason.WRONG_VALUE, tags[start], text)
+                raise SessionRejectError(SessionRejectReason.WRONG_VALUE, tags[start], text)
     return list(counts.items())

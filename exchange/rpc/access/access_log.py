@@ -35,7 +35,7 @@ NUMBERS_MAX = 1 << 20
 TEXT_BYTES_MAX = 250
 
 
-class Origin(NamedTuple):
+class RequestOrigin(NamedTuple):
     """The origin of a request, for the access log: the caller, its address and the action."""
 
     log: AccessLog
@@ -64,14 +64,14 @@ class Origin(NamedTuple):
         )
 
 
-ORIGIN: ContextVar[Origin | None] = ContextVar("origin", default=None)
+ORIGIN: ContextVar[RequestOrigin | None] = ContextVar("origin", default=None)
 """The request that the current task serves. Commands that it submits are attributed to it."""
 
 
 class _CommandRun(msgspec.Struct):
     """Consecutive commands of one log entry that came from one origin."""
 
-    origin: Origin
+    origin: RequestOrigin
     log_index: int
     ts_ns: int
     arrival_ts_ns: int
@@ -89,7 +89,7 @@ _ORIGIN_WORDS = slice(6, None, ROW.size // 4)
 class _Commands(NamedTuple):
     """An item of the access log: consecutive commands of an entry, `counts` from each origin."""
 
-    origins: Sequence[Origin]
+    origins: Sequence[RequestOrigin]
     counts: Sequence[int]
     ts_ns: int
     log_index: int
@@ -109,7 +109,7 @@ class _PackedCommands(NamedTuple):
     """An item of the access log: the native loop's packed rows, and each session's origin."""
 
     packed: bytes
-    origins: dict[int, Origin]
+    origins: dict[int, RequestOrigin]
 
     def rows(self, start: int, end: int) -> Iterator[_CommandRun]:
         part = self.packed[start * ROW.size : end * ROW.size]
@@ -176,7 +176,7 @@ class _Packer:
             source.command_count,
         )
 
-    def _index_of(self, origin: Origin) -> int:
+    def _index_of(self, origin: RequestOrigin) -> int:
         """The origin's place in `origins`, where it is added at its first use."""
         index = self._index_by_identity.get(id(origin))
         if index is None:
@@ -218,7 +218,7 @@ def unpacked(page: PackedAccessEvents) -> Iterator[AccessEvent]:
         yield event
 
 
-def record_rows(packed: bytes, origin_of: Callable[[int], Origin]) -> None:
+def record_rows(packed: bytes, origin_of: Callable[[int], RequestOrigin]) -> None:
     """Log where the commands of the native loop's sessions came from."""
     if packed:
         session_ids = memoryview(packed).cast("I")[_ORIGIN_WORDS]
@@ -234,7 +234,7 @@ def with_origin(done: Callable[[Outcome], None], count: int) -> Callable[[Outcom
 
 
 def with_origins(
-    done: Callable[[Outcome], None], origins: Sequence[Origin], counts: Sequence[int]
+    done: Callable[[Outcome], None], origins: Sequence[RequestOrigin], counts: Sequence[int]
 ) -> Callable[[Outcome], None]:
     """Wrap the callback of a submission that has `counts` commands from each of `origins`."""
     arrival_ns = time.time_ns()

@@ -105,9 +105,9 @@ class CertificateAuthenticator:
                 role, colon, name = raw.decode("utf-8", "replace").partition(":")
                 if colon and NAME_PATTERN.fullmatch(name):
                     if role == "member":
-                        return as_named(Principal(member=name), metadata)
+                        return require_same_name(Principal(member=name), metadata)
                     if role == "operator":
-                        return as_named(Principal(operator=name), metadata)
+                        return require_same_name(Principal(operator=name), metadata)
         return NOBODY
 
 
@@ -150,8 +150,8 @@ class TokenAuthenticator:
                 "INVALID_TOKEN", "the bearer token is not known here; ask an operator for one"
             )
         if row.role == "member":
-            return as_named(Principal(member=row.name), metadata)
-        return as_named(Principal(operator=row.name), metadata)
+            return require_same_name(Principal(member=row.name), metadata)
+        return require_same_name(Principal(operator=row.name), metadata)
 
     def _row(self, metadata: Metadata) -> TokenRow | None:
         """The entry of a call's token.
@@ -214,7 +214,7 @@ def build_authenticator(mode: str, token_file: str, *, has_client_ca: bool) -> A
     return certificates or OpenAuthenticator()
 
 
-def as_named(proven: Principal, metadata: Metadata) -> Principal:
+def require_same_name(proven: Principal, metadata: Metadata) -> Principal:
     """Return `proven`, or raise ClientFault if the metadata names another member or operator."""
     for key, name in ((MEMBER_KEY, proven.member), (OPERATOR_KEY, proven.operator)):
         if name and metadata.get(key, name) not in {name, ""}:

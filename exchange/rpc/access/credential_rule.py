@@ -16,16 +16,16 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.feeds.refdata.records import Records
 from exchange.model.store.namespaces import CREDENTIAL_CHANGES, SESSIONS
 from exchange.model.venue.editions import default_of
+from exchange.rpc.access.accounts.ported_accounts import lineage
+from exchange.rpc.access.accounts.sub_accounts import main_account
 from exchange.rpc.access.identities import Credential
-from exchange.rpc.access.ported_accounts import lineage
 from exchange.rpc.access.principal import Principal
-from exchange.rpc.access.sub_accounts import main_account
 
 CONFIRMED_S = 120
 HOLD_HOURS_MAX = 720
 
 
-class Change(msgspec.Struct, frozen=True):
+class CredentialChange(msgspec.Struct, frozen=True):
     """The replicated record of an account's newest change of credentials.
 
     Attributes:
@@ -50,13 +50,16 @@ def change_key(records: Records, member: str, account: str) -> str:
     return f"{member}/{main_account(records, member, account)}"
 
 
-def last_change(records: Records, key: str) -> Change:
+def last_change(records: Records, key: str) -> CredentialChange:
     """The change that began the newest hold on withdrawals. Raises UnreadableRecord.
 
     It includes the accounts from which a default has ported the customer.
     """
-    changes = [records.decoded(CREDENTIAL_CHANGES, name, Change) for name in lineage(records, key)]
-    no_change = Change(held_since=0, held_for="", news="", actor="")
+    changes = [
+        records.decoded(CREDENTIAL_CHANGES, name, CredentialChange)
+        for name in lineage(records, key)
+    ]
+    no_change = CredentialChange(held_since=0, held_for="", news="", actor="")
     return max(filter(None, changes), key=lambda change: change.held_since, default=no_change)
 
 

@@ -19,16 +19,16 @@ from exchange.config.node_config import NodeConfig
 from exchange.rpc.access.access_log import AccessLog
 from exchange.rpc.access.auth import Authenticator, TokenAuthenticator, build_authenticator
 from exchange.rpc.access.key_auth import KeyAuthenticator
-from exchange.rpc.access.listener_tls import ListenerTls
 from exchange.rpc.access.sealed_secrets import SecretBox
-from exchange.rpc.access.served_certificates import ServedCertificates
+from exchange.rpc.access.tls.listener_tls import ListenerTls
+from exchange.rpc.access.tls.served_certificates import ServedCertificates
 from exchange.rpc.access.token_watch import TokenWatch
 
 if TYPE_CHECKING:
-    from exchange.rpc.access.revocation_lists import RevocationLists
+    from exchange.rpc.access.tls.revocation_lists import RevocationLists
 
 
-class Credentials:
+class NodeCredentials:
     """A node's TLS certificates, authenticator and access log. They outlive its gRPC server.
 
     Event loop thread only. The constructor raises OperatorFault if a file cannot be used.
@@ -59,9 +59,11 @@ class Credentials:
             self._alarms["api-tokens"] = lambda _now_s: tokens.alarm()
         self.revocation_lists: RevocationLists | None = None
         if tls.client_crl_file:
-            from exchange.rpc.access import revocations  # noqa: PLC0415 - 10 MB that few need
+            from exchange.rpc.access.tls import revocations  # noqa: PLC0415 - 10 MB that few need
 
-            revocation_check = revocations.Revocations(self.authenticator, tls, self._changed)
+            revocation_check = revocations.RevocationAuthenticator(
+                self.authenticator, tls, self._changed
+            )
             self.authenticator = revocation_check
             self.revocation_lists = revocation_check.lists
             self._alarms["api-revocations"] = revocation_check.alarm

@@ -29,6 +29,7 @@ from exchange.model.store.namespaces import (
 )
 from exchange.model.venue.editions import AWAITING_EDITIONS
 from exchange.model.venue.venue_settings import EDITION
+from exchange.rpc.access.accounts.sub_accounts import sub_accounts
 from exchange.rpc.access.permissions import (
     INVESTOR,
     MEMBER_ROLES,
@@ -40,7 +41,6 @@ from exchange.rpc.access.permissions import (
     allows,
 )
 from exchange.rpc.access.principal import ALL_SCOPES, Principal
-from exchange.rpc.access.sub_accounts import sub_accounts
 
 KEY_PREFIX = "LK"
 SESSION_PREFIX = "LS"

@@ -15,8 +15,8 @@ from exchange.rpc.access.auth import (
     Authenticator,
     Metadata,
     TokenAuthenticator,
-    as_named,
     bearer_token,
+    require_same_name,
 )
 from exchange.rpc.access.identities import Identities
 from exchange.rpc.access.permissions import Permission, require
@@ -76,7 +76,7 @@ class KeyAuthenticator:
             if not self._has_records:  # An arbiter has none, but still answers public calls.
                 return NOBODY
             address = str(metadata.get(PEER_KEY, ""))
-            caller = as_named(self.identities.verify(token, address), metadata)
+            caller = require_same_name(self.identities.verify(token, address), metadata)
         else:
             caller = self.inner.principal(metadata, peer, is_operator_call=is_operator_call)
         if DELEGATION_KEY not in metadata:

@@ -18,7 +18,7 @@ from exchange.cancellation import cancel_until_done
 from exchange.errors import ClientFault
 from exchange.rpc.access.auth import PEER_KEY, Authenticator, Metadata, peer_address
 from exchange.rpc.access.principal import Principal
-from exchange.rpc.translate.status import Answer, answer
+from exchange.rpc.translate.status import ErrorStatus, answer
 
 log = logging.getLogger("lockstep.gateway")
 
@@ -59,7 +59,7 @@ class OpenStreams:
     """
 
     def __init__(
-        self, authenticator: Authenticator, abort: Callable[[Context, Answer], Awaitable[None]]
+        self, authenticator: Authenticator, abort: Callable[[Context, ErrorStatus], Awaitable[None]]
     ) -> None:
         self._authenticator = authenticator
         self._abort = abort

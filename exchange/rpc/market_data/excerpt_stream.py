@@ -60,12 +60,12 @@ class ExcerptStream:
             said_at = time.monotonic()
             async for page in subscription.history():
                 if page:
-                    async for messages in core.feeds.turns.pages(self._messages(page)):
+                    async for messages in core.feeds.read_scheduler.pages(self._messages(page)):
                         for message in messages:
                             yield message
                     said_at = time.monotonic()
                 elif time.monotonic() - said_at > self.heartbeat_s:
-                    yield self._up_to(subscription.told_seq, heartbeat=True)
+                    yield self._up_to(subscription.published_seq, heartbeat=True)
                     said_at = time.monotonic()
             if told < subscribed_at:
                 yield self._up_to(subscribed_at)

@@ -118,7 +118,7 @@ class MarketDataServicer(TradingStatusQueries):
             token = encode_page_token(found[size - 1].trade.trade_id, request.symbol)
         return pb.ListTradesResponse(
             header=response_header(self._core),
-            trades=await self._core.feeds.turns.read(
+            trades=await self._core.feeds.read_scheduler.read(
                 with_former_terms(
                     trade_message(instrument.symbol, tick), self._core.directory, tick.seq
                 )

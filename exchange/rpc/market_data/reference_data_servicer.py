@@ -51,7 +51,7 @@ class ReferenceDataServicer:
             token = encode_page_token(rows[size - 1].instrument.instrument_id, FILTER)
         return pb.ListInstrumentsResponse(
             header=response_header(self._core),
-            instruments=await self._core.feeds.turns.read(
+            instruments=await self._core.feeds.read_scheduler.read(
                 describe_instrument(row, self._core.directory) for row in rows[:size]
             ),
             next_page_token=token,

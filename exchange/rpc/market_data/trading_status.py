@@ -9,7 +9,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from exchange.api.v1 import market_data_service_pb2 as pb
 from exchange.errors import invalid
-from exchange.feeds.market.status_feed import Notice, PublicEvent, StatusUpdate
+from exchange.feeds.market.status_feed import MarketNotice, PublicEvent, StatusUpdate
 from exchange.feeds.market.trading_states import TradingState
 from exchange.feeds.readers.subscription import EVERY
 from exchange.feeds.refdata.directory import Directory
@@ -62,7 +62,7 @@ class TradingStatusQueries:
         directory = self._core.directory
         return pb.GetTradingStatusResponse(
             header=response_header(self._core),
-            statuses=await self._core.feeds.turns.read(
+            statuses=await self._core.feeds.read_scheduler.read(
                 status_message(state, directory) for state in rest[:size]
             ),
             next_page_token=token,
@@ -127,7 +127,7 @@ class TradingStatusQueries:
                 seq=seq,
                 snapshot=update.snapshot,
                 conflated=update.conflated,
-                statuses=await self._core.feeds.turns.read(
+                statuses=await self._core.feeds.read_scheduler.read(
                     status_message(state, directory) for state in states
                 ),
                 continues=end < len(update.states),
@@ -161,7 +161,7 @@ def status_message(state: TradingState, directory: Directory) -> pb.TradingStatu
     return status
 
 
-def notice_message(notice: Notice, directory: Directory) -> pb.TradingNotice:
+def notice_message(notice: MarketNotice, directory: Directory) -> pb.TradingNotice:
     """A public event as the API shows it."""
     message = pb.TradingNotice(
         seq=notice.seq,

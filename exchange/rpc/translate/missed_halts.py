@@ -14,7 +14,7 @@ from exchange.model.enums import HaltScope, InstrumentStatus
 from exchange.model.layout import CodecError
 from exchange.model.store.namespaces import CONTROLS, PARCELS, SELF
 from exchange.model.store.shard_transfer import ImportSymbol
-from exchange.model.store.shards import HALTED_KEY, HALTS, Control
+from exchange.model.store.shards import HALTED_KEY, HALTS, MarketWideControl
 
 BEFORE_HEAD = struct.Struct("<QH")
 
@@ -48,7 +48,7 @@ def with_missed_halts(
     if halted_ns and (is_empty or halted_ns > head.exported_ns):
         halts = HaltScope.MARKET.value
     for key in sorted(scopes, key=lambda key: records.version(CONTROLS, key)):
-        if (control := records.decoded(CONTROLS, key, Control)) is None:
+        if (control := records.decoded(CONTROLS, key, MarketWideControl)) is None:
             continue
         if control.request_id not in known and control.canceled_ns > head.exported_ns:
             cancels = 1

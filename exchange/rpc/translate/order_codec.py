@@ -27,7 +27,7 @@ from exchange.model.wire.codec import EventRecord, encode_command
 from exchange.rpc.translate.command_count import check_command_count
 from exchange.rpc.translate.field_checks import check_count, malformed
 from exchange.rpc.translate.orders import order_command
-from exchange.rpc.translate.reports import Reporter
+from exchange.rpc.translate.reports import ExecutionReportBuilder
 from exchange.rpc.translate.trades import trade_message
 
 PYTHON, NATIVE = "python", "native"
@@ -190,7 +190,7 @@ class PythonOrderCodec:
         bytes_max: int,
         reports_max: int = REPORTS_MAX,
     ) -> list[bytes]:
-        writer = _ResultWriter(outcome, member_id, Reporter(directory), reports_max)
+        writer = _ResultWriter(outcome, member_id, ExecutionReportBuilder(directory), reports_max)
         refused = {row.position: row for row in message.refused}
         parts: list[bytes] = []
         response = pb.OrderSessionResponse()
@@ -215,7 +215,7 @@ class PythonOrderCodec:
         return parts
 
     def executions(self, excerpt: Excerpt, directory: Directory) -> bytes:
-        reporter, part = Reporter(directory), pb.SubscribeExecutionsResponse()
+        reporter, part = ExecutionReportBuilder(directory), pb.SubscribeExecutionsResponse()
         for record in excerpt.records:
             place = (record, excerpt.owner_id, excerpt.log_index, excerpt.ts_ns)
             report = reporter.mass_cancel_report(*place)
@@ -235,7 +235,11 @@ class _ResultWriter:
     """Builds the protobuf results of a session message's commands from their events."""
 
     def __init__(
-        self, outcome: Outcome | None, member_id: int, reporter: Reporter, reports_max: int
+        self,
+        outcome: Outcome | None,
+        member_id: int,
+        reporter: ExecutionReportBuilder,
+        reports_max: int,
     ) -> None:
         self._outcome = outcome
         self._member_id = member_id
@@ -267,7 +271,11 @@ class _ResultWriter:
 
 
 def mass_cancel_answer(
-    reporter: Reporter, record: EventRecord, member_id: int, log_index: int, ts_ns: int
+    reporter: ExecutionReportBuilder,
+    record: EventRecord,
+    member_id: int,
+    log_index: int,
+    ts_ns: int,
 ) -> pb.MassCancelReport | None:
     """The acknowledgement or refusal of a mass cancel, if this event is it."""
     return reporter.mass_cancel_report(

@@ -35,7 +35,7 @@ from exchange.model.enums import (
 from exchange.model.market.dark import is_dark
 from exchange.model.orders.identity import is_session_scope
 from exchange.model.orders.order_limits import LIST_SIZES
-from exchange.model.orders.term_table import ALL_TERMS, Term, Unit
+from exchange.model.orders.term_table import ALL_TERMS, Term, TermUnit
 from exchange.model.orders.terms import NOTHING_CHANGED, ChangedTerms, OrderTerms
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.money import cash_bound
@@ -215,12 +215,12 @@ def _terms(message: common_pb2.OrderTerms | common_pb2.ChangedTerms) -> dict[str
 
 def _checked(term: Term, value: Any, field: str) -> int | str:
     match term.unit:
-        case Unit.ID:
+        case TermUnit.ID:
             return check.identifier(value, field)
-        case Unit.CHOICE:
+        case TermUnit.CHOICE:
             return check.enum_number(value, term.choices, field)
-        case Unit.CASH:
+        case TermUnit.CASH:
             value = cash_bound(value, field)
-        case Unit.PRICE | Unit.TRAIL | Unit.QUANTITY:
+        case TermUnit.PRICE | TermUnit.TRAIL | TermUnit.QUANTITY:
             check.not_negative(value, field)
     return check.at_most(int(value), term.maximum or value, field)

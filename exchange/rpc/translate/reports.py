@@ -31,7 +31,7 @@ from exchange.model.event import (
 )
 from exchange.model.market.dark import is_dark
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
-from exchange.model.orders.term_table import TERMS, Unit
+from exchange.model.orders.term_table import TERMS, TermUnit
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import TEXT, RejectReason
 from exchange.model.units import NS_PER_S
@@ -53,7 +53,7 @@ _EXEC_TYPE_OF_OUTCOME = {
 }
 
 
-class Reporter:
+class ExecutionReportBuilder:
     """Turns order events into the API's execution reports, with names from the directory."""
 
     def __init__(self, directory: Directory) -> None:
@@ -307,7 +307,7 @@ def terms_message(terms: OrderTerms) -> common_pb2.OrderTerms:
     message = common_pb2.OrderTerms()
     for term in TERMS:
         if value := getattr(terms, term.name):
-            setattr(message, term.name, cash_text(value) if term.unit is Unit.CASH else value)
+            setattr(message, term.name, cash_text(value) if term.unit is TermUnit.CASH else value)
     return message
 
 

@@ -152,7 +152,7 @@ def code_of_refusal(reason: RejectReason) -> StatusCode:
     return StatusCode.FAILED_PRECONDITION
 
 
-class Answer(NamedTuple):
+class ErrorStatus(NamedTuple):
     """The gRPC status of a failed call: code, reason, message and encoded details."""
 
     code: StatusCode
@@ -161,7 +161,7 @@ class Answer(NamedTuple):
     details: bytes
 
 
-def answer(error: BaseException) -> Answer:
+def answer(error: BaseException) -> ErrorStatus:
     """The status of an error. What is not the caller's fault nor foreseen is INTERNAL."""
     match error:
         case WrongShard(reason=reason, shard=shard, endpoints=endpoints, symbol=symbol):
@@ -216,7 +216,7 @@ def _answer(
     *,
     field: str = "",
     retry_after_ms: int = 0,
-) -> Answer:
+) -> ErrorStatus:
     message = message.encode()[:MESSAGE_BYTES_MAX].decode(errors="ignore")
     info = dict(metadata or {})
     if field:
@@ -233,4 +233,4 @@ def _answer(
         packed = AnyMessage()
         packed.Pack(part)
         status.details.append(packed)
-    return Answer(code, reason, message, status.SerializeToString())
+    return ErrorStatus(code, reason, message, status.SerializeToString())

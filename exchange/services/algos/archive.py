@@ -36,7 +36,7 @@ _PUT = sa.text(
 )
 
 
-class Archive:
+class AlgoArchive:
     """The algos service's store of finished parent and child orders, and of makers' statistics.
 
     It also has the midpoints after fills.

@@ -5,21 +5,21 @@ from __future__ import annotations
 from typing import Any
 
 from exchange.model.store.namespaces import PARENTS
-from exchange.services.algos.archive import Archive
-from exchange.services.algos.desk import Ticket
+from exchange.services.algos.archive import AlgoArchive
+from exchange.services.algos.parent_runner import ParentRecord
 from exchange.services.runtime import Context
 from exchange.services.runtime.cluster.venue_directory import local_id
 
 
-async def set_lost_documents_aside(ctx: Context[Any], archive: Archive) -> None:
+async def set_lost_documents_aside(ctx: Context[Any], archive: AlgoArchive) -> None:
     """Once for each fork, before the desk starts."""
     for shard in ctx.shards:
         for fork in shard.forks:
             name = f"{shard.number}-{fork.first_seq}"
             if await archive.get("forks", name, int):
                 continue
-            tickets = await archive.between("parents", Ticket)
-            tickets += ctx.records.values(PARENTS, Ticket)
+            tickets = await archive.between("parents", ParentRecord)
+            tickets += ctx.records.values(PARENTS, ParentRecord)
             elsewhere = {
                 ticket.parent.id
                 for ticket in tickets

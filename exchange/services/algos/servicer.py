@@ -23,12 +23,12 @@ from exchange.rpc.access.principal import member_id_of, readable_member_id
 from exchange.rpc.call import Call
 from exchange.schedule.moments import field_date
 from exchange.services.algos.config import Config
-from exchange.services.algos.desk import Desk, Job, Ticket
 from exchange.services.algos.execution.costs import HORIZONS_S, analyse, average_price
-from exchange.services.algos.execution.parent import Child, Parent
+from exchange.services.algos.execution.parent import ChildOrder, Parent
 from exchange.services.algos.execution.router import LIT
 from exchange.services.algos.execution.terms import DAY_NS, TEXT_MAX, parse_terms, strategy_of
-from exchange.services.algos.making.obligations import Obligations
+from exchange.services.algos.making.obligations import MakerObligations
+from exchange.services.algos.parent_runner import ActiveParent, ParentOrderRunner, ParentRecord
 from exchange.services.algos.units import SIDE_NAMES, qty_text
 from exchange.services.runtime import Context, Principal, Shard
 
@@ -49,7 +49,9 @@ class AlgoServicer:
     Members see and change their own parents; staff see all.
     """
 
-    def __init__(self, ctx: Context[Config], desk: Desk, obligations: Obligations) -> None:
+    def __init__(
+        self, ctx: Context[Config], desk: ParentOrderRunner, obligations: MakerObligations
+    ) -> None:
         self._ctx, self._desk, self._obligations = ctx, desk, obligations
 
     async def SubmitParent(
@@ -76,11 +78,13 @@ class AlgoServicer:
                 key, parse_terms(instrument, given, now, volumes), now, secrets.randbits(63)
             )
             owner = Principal(member=who.member, user=who.user, role=who.role, account=who.account)
-            ticket = Ticket(parent, owner, account, instrument.instrument_id, given, digest, seq)
+            ticket = ParentRecord(
+                parent, owner, account, instrument.instrument_id, given, digest, seq
+            )
             ticket.source, ticket.request_key = request.source, request_key
             if parent.terms.strategy == "route" and not request.source:  # FIX dates its own ids
                 ticket.trading_day = today
-            desk.start(Job(ticket))
+            desk.start(ActiveParent(ticket))
             self._ctx.audit("action", who, "SubmitParent", f"{key} {instrument.symbol} {given}")
         elif ticket.digest != digest:
             raise ClientFault(
@@ -202,7 +206,8 @@ class AlgoServicer:
             tickets = [await self._ticket(request.parent_id, call)]
         else:
             found = {
-                x.parent.id: x for x in await archive.between("parents", Ticket, day, day + DAY_NS)
+                x.parent.id: x
+                for x in await archive.between("parents", ParentRecord, day, day + DAY_NS)
             }
             found |= {key: job.ticket for key, job in self._desk.jobs.items()}
             tickets = [
@@ -247,7 +252,7 @@ class AlgoServicer:
         )
         return pb.ListMakerObligationsResponse(obligations=rows)
 
-    async def _holder(self, request_key: str) -> tuple[str, Ticket | None]:
+    async def _holder(self, request_key: str) -> tuple[str, ParentRecord | None]:
         """The id and ticket of the parent that has a request id now, or the id for a new one.
 
         Each parent's id follows from that of the one before. The search starts among the
@@ -258,7 +263,7 @@ class AlgoServicer:
         key = max(known, key=lambda parent: parent.start_ns).id if known else request_key
         days: dict[Shard, int] = {}
         while True:
-            ticket = await desk.archive.get("parents", key, Ticket)
+            ticket = await desk.archive.get("parents", key, ParentRecord)
             if key in desk.jobs:
                 ticket = desk.jobs[key].ticket
             if ticket is None or not _may_expire(ticket):
@@ -285,19 +290,21 @@ class AlgoServicer:
         member = directory.member(readable_member_id(call.principal, named, directory))
         return member.name if member else ""
 
-    async def _ticket(self, parent_id: str, call: Call) -> Ticket:
+    async def _ticket(self, parent_id: str, call: Call) -> ParentRecord:
         key, ticket = parent_id.strip().lower()[:TEXT_MAX], None
         if job := self._desk.jobs.get(key):
             ticket = job.ticket
         elif key.isalnum():
-            ticket = await self._desk.archive.get("parents", key, Ticket)
+            ticket = await self._desk.archive.get("parents", key, ParentRecord)
         if ticket is None or not _is_visible(ticket, self._member(call), call):
             raise ClientFault("NOT_FOUND", f"no parent order {key!r}; see `exctl algo list`")
         return ticket
 
-    async def _children(self, ticket: Ticket, limit: int | None = None) -> list[Child]:
+    async def _children(self, ticket: ParentRecord, limit: int | None = None) -> list[ChildOrder]:
         live = dict(ticket.parent.children)
-        done = await self._desk.archive.between(f"children/{ticket.parent.id}", Child, limit=limit)
+        done = await self._desk.archive.between(
+            f"children/{ticket.parent.id}", ChildOrder, limit=limit
+        )
         both = live | {child.id: child for child in done}
         return sorted(both.values(), key=lambda child: (len(child.id), child.id))[-(limit or 0) :]
 
@@ -368,7 +375,7 @@ class AlgoServicer:
             return 0
         return candles[0].close if candles else 0
 
-    def _shown(self, ticket: Ticket) -> pb.ParentOrder:
+    def _shown(self, ticket: ParentRecord) -> pb.ParentOrder:
         parent, terms, instrument = (
             ticket.parent,
             ticket.parent.terms,
@@ -407,12 +414,12 @@ async def _present(shard: Shard) -> tuple[int, int]:
     return status.last_seq, max(node.trading_day for node in status.nodes)
 
 
-def _may_expire(ticket: Ticket) -> bool:
+def _may_expire(ticket: ParentRecord) -> bool:
     is_old = time.time_ns() - ticket.parent.start_ns > RETRY_HORIZON_NS
     return bool(ticket.trading_day) and ticket.parent.is_done and is_old
 
 
-def _is_visible(ticket: Ticket, member: str, call: Call) -> bool:
+def _is_visible(ticket: ParentRecord, member: str, call: Call) -> bool:
     return member in {"", ticket.owner.member} and call.principal.account in {"", ticket.account}
 
 

@@ -13,7 +13,7 @@ from exchange.rpc.access.access_log import ROW, numbers_in, unpacked
 Access = AccessEvent | PackedAccessEvents
 
 
-class Outline:
+class AccessSummary:
     """A summary of a page of access events, for the audit trail's index and its end marker.
 
     Attributes:

@@ -25,7 +25,7 @@ from exchange.model.wire.codec import BATCH_HEAD_SIZE, RECORD_HEAD_SIZE, event_a
 from exchange.model.wire.records import EVENT_KIND, EVENTS
 from exchange.native.topics import FOLD
 from exchange.schedule.moments import show_moment
-from exchange.services.audit.access_records import Access, Outline, records_of
+from exchange.services.audit.access_records import Access, AccessSummary, records_of
 from exchange.services.audit.heads import NotAuthentic
 from exchange.services.audit.merkle import leaf_hash
 from exchange.services.runtime.lookups import account_names
@@ -39,7 +39,7 @@ _SPAN = struct.Struct("<HB")  # length and kind of an event record
 _EVENT = struct.Struct("<cQQQ")  # b"E", seq, time, log index
 
 
-class Block(msgspec.Struct, array_like=True, dict=True):
+class AuditBlock(msgspec.Struct, array_like=True, dict=True):
     """A storage block of the audit trail: the events of some batches, then access events.
 
     Attributes:
@@ -53,7 +53,9 @@ class Block(msgspec.Struct, array_like=True, dict=True):
     raw_access: list[bytes]
 
     @classmethod
-    def of(cls, batches: list[EventBatch], access: Sequence[Access], directory: Directory) -> Block:
+    def of(
+        cls, batches: list[EventBatch], access: Sequence[Access], directory: Directory
+    ) -> AuditBlock:
         """A new block."""
 
         @cache
@@ -70,11 +72,11 @@ class Block(msgspec.Struct, array_like=True, dict=True):
             list(starmap(label, trades)),
             records_of(access),
         )
-        block.batches, block.outline = batches, Outline(access)
+        block.batches, block.outline = batches, AccessSummary(access)
         return block
 
     @classmethod
-    def unpack(cls, data: bytes) -> Block:
+    def unpack(cls, data: bytes) -> AuditBlock:
         """The reverse of `pack`."""
         try:
             if not 0 <= zstandard.frame_content_size(data) <= BYTES_MAX:
@@ -98,9 +100,9 @@ class Block(msgspec.Struct, array_like=True, dict=True):
         return list(map(AccessEvent.FromString, self.raw_access))
 
     @cached_property
-    def outline(self) -> Outline:
+    def outline(self) -> AccessSummary:
         """Of `access`."""
-        return Outline(self.access)
+        return AccessSummary(self.access)
 
     def leaf_hashes(self) -> bytes:
         """The hashes of `leaves`, in one string."""

@@ -12,11 +12,11 @@ import sqlalchemy as sa
 from exchange.errors import OperatorFault
 from exchange.model.versions.rules_version import RULES_11
 from exchange.model.versions.stored_format import decode_stored
-from exchange.services.audit.heads import Head
+from exchange.services.audit.heads import SignedTreeHead
 from exchange.services.audit.schema import BLOCKS, SEGMENTS, TIP
-from exchange.services.audit.trail import COLD_BLOCKS, TILE_HEIGHT, Tip
+from exchange.services.audit.trail import COLD_BLOCKS, TILE_HEIGHT, TrailTip
 from exchange.services.runtime import Context
-from exchange.services.runtime.cold.mover import Mover, detached
+from exchange.services.runtime.cold.mover import ColdMover, detached
 from exchange.services.runtime.state.bulk import insert
 from exchange.services.runtime.state.store import Store
 
@@ -28,7 +28,9 @@ STEP_BLOCKS = 16_384
 _BLOCKS_PER_QUERY = 64
 
 
-async def move_old(ctx: Context[Any], folder: Path | None, mover: Mover, before_ns: int) -> None:
+async def move_old(
+    ctx: Context[Any], folder: Path | None, mover: ColdMover, before_ns: int
+) -> None:
     """Move what was recorded before a time, and the segment files in `folder` that hold it."""
     if ctx.home.directory.rules_version < RULES_11:  # older releases take moved blocks for damage
         raise OperatorFault("cold storage waits for `exctl cluster upgrade`")
@@ -43,7 +45,7 @@ async def move_old(ctx: Context[Any], folder: Path | None, mover: Mover, before_
         own = sa.select(SEGMENTS.c.head).where(SEGMENTS.c.is_written)
         own = own.filter_by(first=int(first) if first.isdecimal() else -1)
         for row in await store.rows(own):
-            head = decode_stored("a row of audit_segments", row.head, Head)
+            head = decode_stored("a row of audit_segments", row.head, SignedTreeHead)
             if head.segment == path.name and await store.read(partial(_is_old, head, before_ns)):
                 await detached(_move_file, mover, head, path)
 
@@ -51,7 +53,7 @@ async def move_old(ctx: Context[Any], folder: Path | None, mover: Mover, before_
 def _due(first: int, before_ns: int, db: sa.Connection) -> list[sa.Row[Any]]:
     """The next old blocks. Those that the next segment file needs stay, with its first tile."""
     unwritten = db.scalar(sa.select(sa.func.min(SEGMENTS.c.first)).filter_by(is_written=False))
-    tip = decode_stored("a row of audit_tip", db.scalars(TIP.select()).one(), Tip)
+    tip = decode_stored("a row of audit_tip", db.scalars(TIP.select()).one(), TrailTip)
     tile = (tip.sealed if unwritten is None else unwritten) >> TILE_HEIGHT << TILE_HEIGHT
     needed = db.scalar(sa.select(sa.func.max(BLOCKS.c.first)).where(BLOCKS.c.first <= tile)) or 0
     query = BLOCKS.select().where(BLOCKS.c.first < needed)
@@ -78,11 +80,11 @@ def _files(folder: Path) -> list[Path]:
     return sorted(folder.glob("*.segment"))
 
 
-def _is_old(head: Head, before_ns: int, db: sa.Connection) -> bool:
+def _is_old(head: SignedTreeHead, before_ns: int, db: sa.Connection) -> bool:
     last = sa.select(BLOCKS.c.max_ns).where(BLOCKS.c.first < head.size)
     return bool(db.scalars(last.order_by(BLOCKS.c.first.desc()).limit(1)).one() < before_ns)
 
 
-def _move_file(mover: Mover, head: Head, path: Path) -> None:
+def _move_file(mover: ColdMover, head: SignedTreeHead, path: Path) -> None:
     mover.objects.write_file(f"segments/{head.key_id[:16]}", path)
     path.unlink()

@@ -10,7 +10,7 @@ import msgspec
 
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
 from exchange.model.store.histories import Fork
-from exchange.services.audit.blocks import SALT_BYTES, Block
+from exchange.services.audit.blocks import SALT_BYTES, AuditBlock
 from exchange.services.audit.heads import NotAuthentic
 
 KIND = "fork"
@@ -51,7 +51,7 @@ def _record(event: AccessEvent) -> ForkRecord | None:
         raise NotAuthentic(f"the record of a fork is damaged: {error}") from error
 
 
-def forks_in(block: Block, first: int) -> Forks:
+def forks_in(block: AuditBlock, first: int) -> Forks:
     """The forks that an audit block records, given the leaf at which it starts."""
     if KIND not in map(attrgetter("kind"), block.access):
         return []
@@ -74,7 +74,7 @@ def lost_at(
     return next(((at, one) for at, one in forks if index < at and one.takes_back(seq)), None)
 
 
-class Continuity:
+class ContinuityCheck:
     """Checks that an audit trail omits no event and has none twice. It takes blocks in order.
 
     Attributes:
@@ -86,7 +86,7 @@ class Continuity:
         self.problems: list[str] = []
         self._last = 0
 
-    def take(self, block: Block) -> None:
+    def take(self, block: AuditBlock) -> None:
         """Check the next block."""
         for batch in block.batches:
             previous = batch.previous_seq

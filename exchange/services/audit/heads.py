@@ -22,21 +22,21 @@ class NotAuthentic(OperatorFault):
     """A receipt, tree head or segment of the audit trail fails verification."""
 
 
-class Strict(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class SignedDocument(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Base class of signed audit documents.
 
     Unknown fields are refused, since nothing would vouch for them.
     """
 
 
-class Signatures(Strict, frozen=True):
+class Signatures(SignedDocument, frozen=True):
     """The Ed25519 and the ML-DSA signature of one audit message. Both must hold."""
 
     ed25519: bytes = b""
     ml_dsa_65: bytes = b""
 
 
-class PublicKey(Strict, frozen=True):
+class PublicKey(SignedDocument, frozen=True):
     """The audit trail's Ed25519 and ML-DSA public keys, endorsed by their predecessors.
 
     They are in use from a tree size on.
@@ -69,13 +69,13 @@ class PublicKey(Strict, frozen=True):
                 raise NotAuthentic(f"the {name} signature is wrong") from None
 
 
-class KeyList(Strict, frozen=True):
+class KeyList(SignedDocument, frozen=True):
     """The audit trail's public keys, oldest first, as `exctl audit key` prints them."""
 
     keys: Annotated[list[PublicKey], msgspec.Meta(min_length=1)]
 
 
-class Head(Strict, frozen=True):
+class SignedTreeHead(SignedDocument, frozen=True):
     """A signed tree head: the size and root hash of the audit trail's Merkle tree.
 
     The head that seals a segment also names it and its first leaf.

@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from exchange.model.versions.stored_format import decode_stored
 from exchange.schedule.moments import show_moment
-from exchange.services.audit.heads import Head, PublicKey, Signatures
-from exchange.services.audit.merkle import Frontier
-from exchange.services.audit.token import Token
+from exchange.services.audit.heads import PublicKey, Signatures, SignedTreeHead
+from exchange.services.audit.merkle import MerkleFrontier
+from exchange.services.audit.token import Pkcs11Token
 from storage.durable import PRIVATE, make_directory, new_file
 
 
@@ -59,7 +59,7 @@ class Keyring:
             return
         new = _KeyFile(ml_dsa_seed=secrets.token_bytes(32), request_id=request_id)
         if self._pkcs11:
-            new.token_label, ed25519 = Token(self._pkcs11).generate()
+            new.token_label, ed25519 = Pkcs11Token(self._pkcs11).generate()
         else:
             private = Ed25519PrivateKey.generate()
             new.ed25519_seed = private.private_bytes_raw()
@@ -74,17 +74,17 @@ class Keyring:
             file.write(msgspec.json.encode(new))
         self._keys = new
 
-    def head(self, tree: Frontier, segment: str = "", first: int = 0) -> Head:
+    def head(self, tree: MerkleFrontier, segment: str = "", first: int = 0) -> SignedTreeHead:
         """Sign the tree as it is now."""
         now = show_moment(time.time_ns())
-        head = Head(tree.size, tree.root, now, self.public[-1].key_id, segment, first)
+        head = SignedTreeHead(tree.size, tree.root, now, self.public[-1].key_id, segment, first)
         return replace(head, signatures=self.sign_message(head.message))
 
     def sign_message(self, message: bytes) -> Signatures:
         """Sign with the newest keys."""
         keys = self._keys
         if keys.token_label:
-            ed25519 = Token(self._pkcs11).sign(keys.token_label, message)
+            ed25519 = Pkcs11Token(self._pkcs11).sign(keys.token_label, message)
         else:
             ed25519 = Ed25519PrivateKey.from_private_bytes(keys.ed25519_seed).sign(message)
         ml_dsa = MLDSA65PrivateKey.from_seed_bytes(keys.ml_dsa_seed).sign(message)

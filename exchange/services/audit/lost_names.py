@@ -5,7 +5,7 @@ from __future__ import annotations
 from exchange.feeds.refdata.directory import DIRECTORY_KINDS, Directory
 from exchange.model.batches.batch import EventBatch
 from exchange.model.market.instrument import Account, Instrument, Member
-from exchange.services.audit.blocks import Block
+from exchange.services.audit.blocks import AuditBlock
 from exchange.services.audit.forks import ForkRecord
 from exchange.services.audit.trail import TrailReader
 
@@ -21,7 +21,7 @@ class LostNames(Directory):
         self._present = present
         naming: list[EventBatch] = []
         for row in trail.blocks(range(at), backwards=True):
-            batches = Block.unpack(row["data"]).batches
+            batches = AuditBlock.unpack(row["data"]).batches
             lost = [batch for batch in batches if fork.takes_back(batch.head.last_seq)]
             naming += (batch for batch in reversed(lost) if batch.kinds & DIRECTORY_KINDS.mask)
             if len(lost) < len(batches):

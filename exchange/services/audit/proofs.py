@@ -11,15 +11,22 @@ from google.protobuf.message import DecodeError
 
 from exchange.files.text import decode
 from exchange.services.audit import merkle
-from exchange.services.audit.blocks import Block, trade_in
-from exchange.services.audit.forks import Continuity, fork_in, lost_at
-from exchange.services.audit.heads import Count, Head, NotAuthentic, PublicKey, Signatures, Strict
+from exchange.services.audit.blocks import AuditBlock, trade_in
+from exchange.services.audit.forks import ContinuityCheck, fork_in, lost_at
+from exchange.services.audit.heads import (
+    Count,
+    NotAuthentic,
+    PublicKey,
+    Signatures,
+    SignedDocument,
+    SignedTreeHead,
+)
 
 LINE_BYTES_MAX = 64 << 20
 _SEGMENT_START = b'{"type":"segment"'
 
 
-class Inclusion(Strict, frozen=True):
+class InclusionProof(SignedDocument, frozen=True):
     """A Merkle inclusion proof of a trade: its leaf, readable and hashed, and the path."""
 
     trade: dict[str, str]
@@ -28,7 +35,7 @@ class Inclusion(Strict, frozen=True):
     path: list[bytes]
 
 
-class LostAt(Strict, frozen=True):
+class ForkProof(SignedDocument, frozen=True):
     """A Merkle inclusion proof of the fork record that took a trade back."""
 
     index: Count
@@ -36,19 +43,19 @@ class LostAt(Strict, frozen=True):
     path: list[bytes]
 
 
-class Receipt(Strict, frozen=True, tag="receipt", omit_defaults=True):
+class Receipt(SignedDocument, frozen=True, tag="receipt", omit_defaults=True):
     """A verifiable receipt from the audit trail for one trade, its corrections and its bust.
 
     `lost`: a fork took it back.
     """
 
-    records: Annotated[list[Inclusion], msgspec.Meta(min_length=1)]
-    head: Head
+    records: Annotated[list[InclusionProof], msgspec.Meta(min_length=1)]
+    head: SignedTreeHead
     keys: list[PublicKey]
-    lost: LostAt | None = None
+    lost: ForkProof | None = None
 
 
-class OwnInclusion(Strict, frozen=True):
+class OwnInclusionProof(SignedDocument, frozen=True):
     """A Merkle inclusion proof of a trade that does not reveal the counterparty."""
 
     trade: dict[str, str]
@@ -57,14 +64,14 @@ class OwnInclusion(Strict, frozen=True):
     path: list[bytes]
 
 
-class OwnReceipt(Strict, frozen=True, tag="own_receipt"):
+class OwnReceipt(SignedDocument, frozen=True, tag="own_receipt"):
     """A verifiable receipt of a trade for one of its parties, without the counterparty.
 
     The leaves name the other party, so the head's key vouches for them.
     """
 
-    records: Annotated[list[OwnInclusion], msgspec.Meta(min_length=1)]
-    head: Head
+    records: Annotated[list[OwnInclusionProof], msgspec.Meta(min_length=1)]
+    head: SignedTreeHead
     keys: list[PublicKey]
     lost: bool
     signatures: Signatures = Signatures()
@@ -76,15 +83,15 @@ class OwnReceipt(Strict, frozen=True, tag="own_receipt"):
         return b"lockstep audit own receipt v1\n" + self.head.message + content
 
 
-class Checkpoint(Strict, frozen=True, tag="head"):
+class AuditCheckpoint(SignedDocument, frozen=True, tag="head"):
     """A signed head of the audit trail, with a consistency proof from `since_size` leaves."""
 
-    head: Head
+    head: SignedTreeHead
     keys: list[PublicKey]
     since_size: Count
     path: list[bytes]
 
-    def verify_extends(self, old: Head) -> None:
+    def verify_extends(self, old: SignedTreeHead) -> None:
         """Raise NotAuthentic unless all records under an older head are unchanged."""
         new = self.head
         if self.since_size != old.size:
@@ -93,10 +100,10 @@ class Checkpoint(Strict, frozen=True, tag="head"):
             raise _rewritten(old)
 
 
-class Segment(Strict, frozen=True, tag="segment"):
+class SegmentHeader(SignedDocument, frozen=True, tag="segment"):
     """The header of a sealed audit segment file. `peaks` stand for all earlier records."""
 
-    head: Head
+    head: SignedTreeHead
     keys: list[PublicKey]
     peaks: list[bytes]
 
@@ -105,15 +112,15 @@ class Segment(Strict, frozen=True, tag="segment"):
         yield msgspec.json.encode(self) + b"\n"
         yield from (b64encode(block) + b"\n" for block in blocks)
 
-    def verify_extends(self, old: Head) -> None:
+    def verify_extends(self, old: SignedTreeHead) -> None:
         """Raise NotAuthentic unless this segment starts exactly at an older head."""
         if old.size != self.head.first:
             raise NotAuthentic(f"it starts at record {self.head.first}, not at {old.size}")
-        if merkle.Frontier(old.size, self.peaks).root != old.root:
+        if merkle.MerkleFrontier(old.size, self.peaks).root != old.root:
             raise _rewritten(old)
 
 
-Document = Receipt | OwnReceipt | Checkpoint | Segment
+Document = Receipt | OwnReceipt | AuditCheckpoint | SegmentHeader
 
 
 def to_json(document: msgspec.Struct) -> str:
@@ -128,7 +135,7 @@ def verify(file: IO[bytes], trusted: Sequence[PublicKey]) -> Document:
         _verify_receipt(document)
     elif isinstance(document, OwnReceipt):
         _verify_own_receipt(document, trusted)
-    elif isinstance(document, Segment):
+    elif isinstance(document, SegmentHeader):
         _verify_segment(document, file)
     return document
 
@@ -136,17 +143,17 @@ def verify(file: IO[bytes], trusted: Sequence[PublicKey]) -> Document:
 def verify_trail(
     file: IO[bytes],
     trusted: Sequence[PublicKey],
-    old: Head | None,
-    continuity: Continuity | None = None,
-) -> Head:
+    old: SignedTreeHead | None,
+    continuity: ContinuityCheck | None = None,
+) -> SignedTreeHead:
     """Check a whole trail, which must pass through an older head if one is given.
 
     Missing events fail it, unless the caller passes a `continuity` to judge them.
     """
     document = _signed_document(file, trusted)
-    if not isinstance(document, Segment) or document.head.first:
+    if not isinstance(document, SegmentHeader) or document.head.first:
         raise NotAuthentic("it does not start at the first record")
-    events = continuity or Continuity()
+    events = continuity or ContinuityCheck()
     _verify_segment(document, file, old, events.take)
     if continuity is None and events.problems:
         raise NotAuthentic("; ".join(events.problems))
@@ -168,7 +175,7 @@ def _signed_document(file: IO[bytes], trusted: Sequence[PublicKey]) -> Document:
 def _verify_receipt(receipt: Receipt) -> None:
     size, root = receipt.head.size, receipt.head.root
     lost = receipt.lost
-    proofs: list[Inclusion | LostAt] = [*receipt.records, *filter(None, [lost])]
+    proofs: list[InclusionProof | ForkProof] = [*receipt.records, *filter(None, [lost])]
     for one in proofs:
         if not merkle.is_included(merkle.leaf_hash(one.leaf), one.index, size, one.path, root):
             raise NotAuthentic(f"record {one.index} is not in the signed tree")
@@ -191,21 +198,21 @@ def _verify_own_receipt(receipt: OwnReceipt, trusted: Sequence[PublicKey]) -> No
 
 
 def _verify_segment(
-    segment: Segment,
+    segment: SegmentHeader,
     file: IO[bytes],
-    old: Head | None = None,
-    on_block: Callable[[Block], None] | None = None,
+    old: SignedTreeHead | None = None,
+    on_block: Callable[[AuditBlock], None] | None = None,
 ) -> None:
     head, lines = segment.head, iter(lambda: file.readline(LINE_BYTES_MAX), b"")
     if len(segment.peaks) != head.first.bit_count() or not merkle.are_hashes(segment.peaks):
         raise NotAuthentic("its peaks do not fit its first record")
-    tree = merkle.Frontier(head.first, segment.peaks)
+    tree = merkle.MerkleFrontier(head.first, segment.peaks)
     for line in filter(None, map(bytes.strip, lines)):
         try:
             packed = b64decode(line, validate=True)
         except ValueError as error:
             raise NotAuthentic(f"the block at record {tree.size} is damaged") from error
-        block = Block.unpack(packed)
+        block = AuditBlock.unpack(packed)
         tree.extend(block.leaf_hashes())
         if on_block:
             try:
@@ -222,7 +229,7 @@ def _verify_segment(
         raise _rewritten(old)
 
 
-def _rewritten(old: Head) -> NotAuthentic:
+def _rewritten(old: SignedTreeHead) -> NotAuthentic:
     return NotAuthentic(
         f"history was rewritten: the first {old.size} records have changed; after a restore from a "
         "backup, that is so for every head that is newer than the backup"

@@ -21,9 +21,9 @@ from exchange.rpc.access.access_gaps import gap_event
 from exchange.rpc.access.access_log import numbers_in
 from exchange.services.audit import merkle, proofs
 from exchange.services.audit.access_records import Access
-from exchange.services.audit.blocks import Block
+from exchange.services.audit.blocks import AuditBlock
 from exchange.services.audit.forks import fork_event
-from exchange.services.audit.heads import Head, NotAuthentic
+from exchange.services.audit.heads import NotAuthentic, SignedTreeHead
 from exchange.services.audit.schema import SEGMENTS
 from exchange.services.audit.trail import TrailReader, TrailWriter
 from exchange.services.runtime import Context, Position
@@ -32,7 +32,7 @@ from exchange.services.runtime.shard import LONG_PAGE_MS, Diverged
 from exchange.services.runtime.state.rewinding import Rewind
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import BEHIND
-from exchange.services.runtime.state.store_rewind import Rewound
+from exchange.services.runtime.state.store_rewind import RewindResult
 from storage.durable import make_directory, new_file
 
 BLOCK_RECORDS = 32_768
@@ -50,12 +50,14 @@ def today() -> str:
 
 def record_fork(
     ctx: Context[Any], writer: TrailWriter, db: sa.Connection, rewind: Rewind
-) -> Rewound:
+) -> RewindResult:
     """Sign a record that marks the lost tail, and go on after the last kept event."""
     kept = rewind.kept[0]
-    writer.append(db, Block.of([], [fork_event(rewind.forks[0], kept)], ctx.directory), today())
+    writer.append(
+        db, AuditBlock.of([], [fork_event(rewind.forks[0], kept)], ctx.directory), today()
+    )
     outcome = "they stay in the trail, marked as lost; see `exctl audit trail --lost`"
-    return Rewound(outcome, {0: Position(kept)})
+    return RewindResult(outcome, {0: Position(kept)})
 
 
 def record_loss(ctx: Context[Any], store: Store, writer: TrailWriter, db: sa.Connection) -> None:
@@ -64,11 +66,11 @@ def record_loss(ctx: Context[Any], store: Store, writer: TrailWriter, db: sa.Con
         f"the audit store went back to {writer.tip.head.size} records; later logins and origins "
         "of commands may survive only in segments that were sealed before this"
     )
-    writer.append(db, Block.of([], [gap_event(text)], ctx.directory), today())
+    writer.append(db, AuditBlock.of([], [gap_event(text)], ctx.directory), today())
     store.save_mark(db, BEHIND, 0)
 
 
-class Recorder:
+class AuditRecorder:
     """Appends the event stream and the access logs to the audit trail, and seals its segments."""
 
     def __init__(self, ctx: Context[Any], store: Store, writer: TrailWriter, folder: Path) -> None:
@@ -117,7 +119,7 @@ class Recorder:
         """Store the waiting records."""
         async with self._flushing:
             if self._waiting or today() > self.writer.tip.day:
-                block = Block.of(self._batches, self._access, self._ctx.directory)
+                block = AuditBlock.of(self._batches, self._access, self._ctx.directory)
                 self._batches, self._access, self._waiting = [], [], 0
                 append = partial(self.writer.append, block=block, day=today())
                 await self.write(append, self._position)
@@ -137,23 +139,23 @@ class Recorder:
 
         await asyncio.shield(self._ctx.spawn(commit()))
 
-    def segment_lines(self, head: Head) -> Iterator[bytes]:
+    def segment_lines(self, head: SignedTreeHead) -> Iterator[bytes]:
         """The records under a head, as a segment file. Blocks."""
         trail = TrailReader(self.store.engine)
         peaks = merkle.peaks(trail.subtree, 0, head.first)
-        segment = proofs.Segment(head, self.writer.keyring.public, peaks)
+        segment = proofs.SegmentHeader(head, self.writer.keyring.public, peaks)
         yield from segment.lines(trail.checked_blocks(head))
 
     async def write_segments(self) -> None:
         """Write the file of each sealed segment, once."""
         async with self._sealing:
             for row in await self.store.rows(SEGMENTS.select().filter_by(is_written=False)):
-                head = decode_stored("a row of audit_segments", row.head, Head)
+                head = decode_stored("a row of audit_segments", row.head, SignedTreeHead)
                 await asyncio.to_thread(self._write_segment, head)
                 done = SEGMENTS.update().filter_by(first=head.first).values(is_written=True)
                 await self.store.execute(done)
 
-    def _write_segment(self, head: Head) -> None:
+    def _write_segment(self, head: SignedTreeHead) -> None:
         path, keys = self._folder / head.segment, self.writer.keyring.public
         head.verify(keys)
         if path.exists():

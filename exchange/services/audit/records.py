@@ -24,7 +24,7 @@ from exchange.model.money.risk import FIXED_FEE_DECIMALS
 from exchange.model.money.risk_event import VariationSettled
 from exchange.model.money.valuation import ValuationChanged
 from exchange.model.notation.price_scale import PriceScale
-from exchange.model.orders.term_table import TERMS, Unit
+from exchange.model.orders.term_table import TERMS, TermUnit
 from exchange.model.reject import RejectReason
 from exchange.model.units import CASH_DECIMALS
 from exchange.model.wire.records import EVENT_KIND
@@ -172,9 +172,9 @@ def _record(values: dict[str, Any], directory: Directory) -> AuditRecord:
             return enums.OrderFlag(value).name or value
         if name == "previous" and "phase" in values:
             return shown("phase", value)
-        if name.endswith("price") or _TERM_UNITS.get(name) is Unit.PRICE:
+        if name.endswith("price") or _TERM_UNITS.get(name) is TermUnit.PRICE:
             return lookups.price_text(directory, instrument, value)
-        if name.endswith("qty") or _TERM_UNITS.get(name) is Unit.QUANTITY:
+        if name.endswith("qty") or _TERM_UNITS.get(name) is TermUnit.QUANTITY:
             return lookups.qty_text(directory, instrument, value)
         if name.endswith(("_per_unit", "per_order")):
             return PriceScale(FIXED_FEE_DECIMALS).text(value)

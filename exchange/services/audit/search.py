@@ -18,7 +18,7 @@ from exchange.model.event import EventKind, KillSwitchChanged
 from exchange.model.market.runaway import RunawayLimitsChanged
 from exchange.model.notation.spelling import one_of
 from exchange.model.wire.records import EVENT_KIND
-from exchange.services.audit.blocks import Block, mentions
+from exchange.services.audit.blocks import AuditBlock, mentions
 from exchange.services.audit.forks import lost_at
 from exchange.services.audit.lost_names import LostNames
 from exchange.services.audit.records import access_record, event_records
@@ -40,7 +40,7 @@ _BY_TARGET = (KillSwitchChanged, RunawayLimitsChanged)
 _END = 1 << 62
 
 
-class Search:
+class AuditSearch:
     """One search of the audit trail. Build it on the event loop, and run it on a thread."""
 
     def __init__(
@@ -66,7 +66,7 @@ class Search:
             "principal": request.principal,
         }
         self._origins = lru_cache(8)(self._read_origins)
-        self._unpack = lru_cache(4)(Block.unpack)
+        self._unpack = lru_cache(4)(AuditBlock.unpack)
         self._forks = cache(trail.forks)
         self._lost_names = cache(partial(LostNames, directory, trail))
         self._with_lost = request.include_lost or bool(request.order_id or request.trade_id)
@@ -100,14 +100,14 @@ class Search:
     def _wants(self, kind: str) -> bool:
         return kind in self._kinds if self._kinds else kind not in _ON_REQUEST
 
-    def _access(self, block: Block, first: int) -> Iterator[pb.AuditRecord]:
+    def _access(self, block: AuditBlock, first: int) -> Iterator[pb.AuditRecord]:
         for index, event in list(enumerate(block.access, first))[:: self._step]:
             if self._wants(event.kind) and index in self._leaves and event.ts_ns in self._period:
                 record = access_record(event)
                 record.index = index
                 yield record
 
-    def _events(self, block: Block, starts: list[int]) -> Iterator[pb.AuditRecord]:
+    def _events(self, block: AuditBlock, starts: list[int]) -> Iterator[pb.AuditRecord]:
         if not self._classes or not (seqs := self._candidates(block.batches)):
             return
         kinds = kinds_of(*self._classes)

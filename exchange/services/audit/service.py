@@ -31,11 +31,11 @@ async def run(ctx: Context[Config]) -> None:
     from exchange.api.v1.audit_service_pb2 import DESCRIPTOR
     from exchange.services.audit.cold import move_old
     from exchange.services.audit.keyring import Keyring
-    from exchange.services.audit.recorder import Recorder, record_fork, record_loss
+    from exchange.services.audit.recorder import AuditRecorder, record_fork, record_loss
     from exchange.services.audit.schema import MIGRATIONS
     from exchange.services.audit.servicer import AuditServicer
     from exchange.services.audit.trail import TrailWriter
-    from exchange.services.runtime.cold.mover import Mover
+    from exchange.services.runtime.cold.mover import ColdMover
     from exchange.services.runtime.state.store_errors import BEHIND
 
     config = ctx.config
@@ -44,12 +44,12 @@ async def run(ctx: Context[Config]) -> None:
     keys = ctx.path(config.key_file) if config.key_file else ctx.data_dir / "signing-keys.json"
     folder = ctx.path(config.segments_dir) if config.segments_dir else ctx.data_dir / "segments"
     store = await ctx.open_store(MIGRATIONS, config.database, rewind=None)
-    mover = await Mover.open(ctx, store)
+    mover = await ColdMover.open(ctx, store)
     writer = await store.write(lambda db: TrailWriter(db, Keyring(keys, config.pkcs11)))
     if BEHIND in store.marks:
         await store.write(partial(record_loss, ctx, store, writer))
     await ctx.rewind_store(store, partial(record_fork, ctx, writer))
-    recorder = Recorder(ctx, store, writer, folder)
+    recorder = AuditRecorder(ctx, store, writer, folder)
     await ctx.serve_grpc(DESCRIPTOR.services_by_name["AuditService"], AuditServicer(ctx, recorder))
     await mover.start(partial(move_old, ctx, None if config.segments_dir else folder))
     ctx.ready()

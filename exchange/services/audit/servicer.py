@@ -20,19 +20,19 @@ from exchange.rpc.call import Call
 from exchange.services.audit import merkle
 from exchange.services.audit.blocks import trade_in
 from exchange.services.audit.forks import lost_at
-from exchange.services.audit.heads import Head, KeyList, NotAuthentic
+from exchange.services.audit.heads import KeyList, NotAuthentic, SignedTreeHead
 from exchange.services.audit.proofs import (
-    Checkpoint,
-    Inclusion,
-    LostAt,
-    OwnInclusion,
+    AuditCheckpoint,
+    ForkProof,
+    InclusionProof,
+    OwnInclusionProof,
     OwnReceipt,
     Receipt,
     to_json,
 )
-from exchange.services.audit.recorder import Recorder
+from exchange.services.audit.recorder import AuditRecorder
 from exchange.services.audit.schema import SEGMENTS
-from exchange.services.audit.search import Search
+from exchange.services.audit.search import AuditSearch
 from exchange.services.audit.trail import TrailReader
 from exchange.services.runtime import Context
 from exchange.services.runtime.lookups import PAGE_MAX
@@ -53,7 +53,7 @@ def _reporting_damage(ctx: Context[Any]) -> Iterator[None]:
 class AuditServicer:
     """The gRPC servicer that searches the audit trail and gives out its heads and receipts."""
 
-    def __init__(self, ctx: Context[Any], recorder: Recorder) -> None:
+    def __init__(self, ctx: Context[Any], recorder: AuditRecorder) -> None:
         self._ctx, self._recorder, self._keyring = ctx, recorder, recorder.writer.keyring
 
     async def SearchAuditTrail(
@@ -62,7 +62,7 @@ class AuditServicer:
         """A page of records."""
         if not request.page_token:
             await self._recorder.catch_up()
-        search = Search(request, TrailReader(self._recorder.store.engine), self._ctx.directory)
+        search = AuditSearch(request, TrailReader(self._recorder.store.engine), self._ctx.directory)
         with _reporting_damage(self._ctx):
             return await asyncio.to_thread(search.page)
 
@@ -94,7 +94,7 @@ class AuditServicer:
             path = await asyncio.to_thread(
                 merkle.consistency_proof, trail.subtree, since, head.size
             )
-        checkpoint = Checkpoint(head, self._keyring.public, since, path)
+        checkpoint = AuditCheckpoint(head, self._keyring.public, since, path)
         return pb.GetAuditHeadResponse(document=to_json(checkpoint))
 
     async def GetTradeReceipt(
@@ -127,7 +127,9 @@ class AuditServicer:
         kinds = ["trade", "trade_busted", "trade_corrected"]
         query = pb.SearchAuditTrailRequest(trade_id=trade_id, kinds=kinds, page_size=PAGE_MAX)
         with _reporting_damage(self._ctx):
-            page = await asyncio.to_thread(Search(query, trail, self._ctx.directory).page, math.inf)
+            page = await asyncio.to_thread(
+                AuditSearch(query, trail, self._ctx.directory).page, math.inf
+            )
             signed = [one for one in page.records if one.index < head.size]
             shown = [one for one in signed if not one.lost] or signed
             indexes = sorted({one.index for one in shown})
@@ -175,27 +177,27 @@ class AuditServicer:
                 for at in range(0, len(line), PART_BYTES):
                     yield pb.ReadAuditTrailResponse(data=line[at : at + PART_BYTES])
 
-    async def _newest(self) -> tuple[TrailReader, Head]:
+    async def _newest(self) -> tuple[TrailReader, SignedTreeHead]:
         await self._recorder.catch_up()
         trail = TrailReader(self._recorder.store.engine)
         return trail, await asyncio.to_thread(trail.head)
 
-    async def _segments(self, limit: int) -> list[Head]:
+    async def _segments(self, limit: int) -> list[SignedTreeHead]:
         query = SEGMENTS.select().order_by(SEGMENTS.c.first.desc()).limit(limit)
         rows = await self._recorder.store.rows(query)
-        return [decode_stored("a row of audit_segments", row.head, Head) for row in rows]
+        return [decode_stored("a row of audit_segments", row.head, SignedTreeHead) for row in rows]
 
 
-def _proof(trail: TrailReader, head: Head, index: int) -> tuple[bytes, list[bytes]]:
+def _proof(trail: TrailReader, head: SignedTreeHead, index: int) -> tuple[bytes, list[bytes]]:
     leaf, path = trail.leaf(index), merkle.inclusion_proof(trail.subtree, index, head.size)
     if not merkle.is_included(merkle.leaf_hash(leaf), index, head.size, path, head.root):
         raise NotAuthentic(f"the records near {index} do not give the signed root")
     return leaf, path
 
 
-def _inclusion(trail: TrailReader, head: Head, index: int) -> Inclusion:
+def _inclusion(trail: TrailReader, head: SignedTreeHead, index: int) -> InclusionProof:
     leaf, path = _proof(trail, head, index)
-    return Inclusion(trade_in(leaf), index, leaf, path)
+    return InclusionProof(trade_in(leaf), index, leaf, path)
 
 
 def _no_trade(trade_id: int) -> ClientFault:
@@ -204,7 +206,7 @@ def _no_trade(trade_id: int) -> ClientFault:
     )
 
 
-def _own_side(whole: Inclusion, member: str, account: str) -> OwnInclusion:
+def _own_side(whole: InclusionProof, member: str, account: str) -> OwnInclusionProof:
     def is_own(party: str) -> bool:
         return party == f"{member}/{account}" if account else party.startswith(f"{member}/")
 
@@ -213,9 +215,9 @@ def _own_side(whole: Inclusion, member: str, account: str) -> OwnInclusion:
         for key, text in whole.trade.items()
         if key not in {"buyer", "seller"} or is_own(text)
     }
-    return OwnInclusion(shown, whole.index, merkle.leaf_hash(whole.leaf), whole.path)
+    return OwnInclusionProof(shown, whole.index, merkle.leaf_hash(whole.leaf), whole.path)
 
 
-def _lost_at(trail: TrailReader, head: Head, record: pb.AuditRecord) -> LostAt | None:
+def _lost_at(trail: TrailReader, head: SignedTreeHead, record: pb.AuditRecord) -> ForkProof | None:
     found = lost_at(trail.forks(), record.index, record.seq)
-    return LostAt(found[0], *_proof(trail, head, found[0])) if found else None
+    return ForkProof(found[0], *_proof(trail, head, found[0])) if found else None

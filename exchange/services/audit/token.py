@@ -17,7 +17,7 @@ _FORM = "pkcs11:token=LABEL;object=PREFIX?module-path=/LIBRARY&pin-source=/FILE"
 _ED25519_OID = bytes.fromhex("06032b6570")
 
 
-class Token:
+class Pkcs11Token:
     """A PKCS#11 hardware token that holds the audit trail's Ed25519 keys and signs with them.
 
     The `object` of its RFC 7512 URI is the prefix of our keys' labels.

@@ -11,18 +11,18 @@ import sqlalchemy as sa
 
 from exchange.model.versions.stored_format import decode_stored
 from exchange.services.audit import merkle
-from exchange.services.audit.blocks import Block, mentions
+from exchange.services.audit.blocks import AuditBlock, mentions
 from exchange.services.audit.forks import Forks, forks_in
-from exchange.services.audit.heads import Head, NotAuthentic
+from exchange.services.audit.heads import NotAuthentic, SignedTreeHead
 from exchange.services.audit.keyring import Keyring
 from exchange.services.audit.schema import BLOCKS, INDEX, NODES, SEGMENTS, TIP
-from exchange.services.runtime.cold.lists import Ranked
+from exchange.services.runtime.cold.lists import RankedColdList
 from exchange.services.runtime.state.bulk import insert
 
 TILE_HEIGHT = 8
 """Nodes below this height are not stored but recomputed from their records."""
 
-COLD_BLOCKS = Ranked("blocks", 12)
+COLD_BLOCKS = RankedColdList("blocks", 12)
 """The `first` and `data` of moved blocks, whose rows in BLOCKS stay with empty `data`."""
 
 CURSORS_MAX = 256
@@ -30,7 +30,7 @@ _BLOCKS_PER_QUERY = 16
 _BUCKET_BITS = {"order_id": 10, "trade_id": 8, "log_index": 6}
 
 
-class Tip(msgspec.Struct, omit_defaults=True):
+class TrailTip(msgspec.Struct, omit_defaults=True):
     """The current end of the audit trail: its signed head, Merkle peaks and read positions.
 
     Attributes:
@@ -39,7 +39,7 @@ class Tip(msgspec.Struct, omit_defaults=True):
         forks: an index of the fork records.
     """
 
-    head: Head
+    head: SignedTreeHead
     peaks: list[bytes] = []
     cursors: dict[str, int] = {}
     day: str = ""
@@ -52,7 +52,7 @@ def index_key(field: str, value: int) -> int:
     return (value >> _BUCKET_BITS[field]) * 4 + list(_BUCKET_BITS).index(field)
 
 
-def _index_of(block: Block) -> tuple[int, int, set[int]]:
+def _index_of(block: AuditBlock) -> tuple[int, int, set[int]]:
     keys = set()
     for field, bits in _BUCKET_BITS.items():
         if field == "log_index":
@@ -79,10 +79,10 @@ class TrailWriter:
                 raise NotAuthentic(f"the trail that {keyring.path} signed is missing; restore it")
             if keyring.needs_rotation:
                 keyring.rotate(0)
-            state = msgspec.json.encode(Tip(keyring.head(merkle.Frontier())))
+            state = msgspec.json.encode(TrailTip(keyring.head(merkle.MerkleFrontier())))
             db.execute(TIP.insert().values(state=state))
-        self.tip = decode_stored("a row of audit_tip", state, Tip)
-        self._tree = merkle.Frontier(self.tip.head.size, self.tip.peaks)
+        self.tip = decode_stored("a row of audit_tip", state, TrailTip)
+        self._tree = merkle.MerkleFrontier(self.tip.head.size, self.tip.peaks)
         try:
             if not keyring.public:
                 raise NotAuthentic("the key file is missing")
@@ -97,7 +97,7 @@ class TrailWriter:
         if keyring.needs_rotation:
             self.rotate(db, "")
 
-    def append(self, db: sa.Connection, block: Block, day: str) -> None:
+    def append(self, db: sa.Connection, block: AuditBlock, day: str) -> None:
         """Store a block and sign the new head, so that no stored record is ever unsigned."""
         tip, first = self.tip, self._tree.size
         if day > tip.day:
@@ -151,7 +151,7 @@ class TrailReader:
         self._engine = engine
         self._tile = lru_cache(4)(self._read_tile)
 
-    def head(self) -> Head:
+    def head(self) -> SignedTreeHead:
         """The newest head."""
         return self._tip().head
 
@@ -159,9 +159,9 @@ class TrailReader:
         """The fork records."""
         return self._tip().forks
 
-    def _tip(self) -> Tip:
+    def _tip(self) -> TrailTip:
         with self._engine.connect() as db:
-            return msgspec.json.decode(db.scalars(TIP.select()).one(), type=Tip)
+            return msgspec.json.decode(db.scalars(TIP.select()).one(), type=TrailTip)
 
     def blocks(
         self, leaves: range, *conditions: sa.ColumnElement[bool], backwards: bool = False
@@ -194,11 +194,11 @@ class TrailReader:
                 raise NotAuthentic(f"block {row['first']} is missing")
             yield {**row, "data": moved[row["first"]][1]}
 
-    def checked_blocks(self, head: Head) -> Iterator[bytes]:
+    def checked_blocks(self, head: SignedTreeHead) -> Iterator[bytes]:
         """The packed blocks under a head. Raises NotAuthentic if a search would miss one."""
         unseen = {one for one in self.forks() if head.first <= one[0] < head.size}
         for row in self.blocks(range(head.first, head.size)):
-            *times, keys = _index_of(block := Block.unpack(row["data"]))
+            *times, keys = _index_of(block := AuditBlock.unpack(row["data"]))
             unseen ^= {*forks_in(block, row["first"])}
             listed = sa.select(INDEX.c.key).where(INDEX.c.block == row["first"])
             with self._engine.connect() as db:
@@ -215,7 +215,7 @@ class TrailReader:
 
     def subtree(self, height: int, position: int) -> bytes:
         if height < TILE_HEIGHT:
-            tree = merkle.Frontier()
+            tree = merkle.MerkleFrontier()
             leaves = self._leaves(position << height, 1 << height)
             tree.extend(b"".join(map(merkle.leaf_hash, leaves)))
             return tree.root
@@ -236,7 +236,7 @@ class TrailReader:
         end, leaves = start + (1 << TILE_HEIGHT), []
         for row in self.blocks(range(start, end)):
             first = row["first"]
-            leaves += Block.unpack(row["data"]).leaves()[max(start - first, 0) : end - first]
+            leaves += AuditBlock.unpack(row["data"]).leaves()[max(start - first, 0) : end - first]
         return leaves
 
 

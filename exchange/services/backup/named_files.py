@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any, Final, NamedTuple
 from urllib.parse import parse_qsl
 
-from exchange.services.backup.stores import LEFT_OUT, PLACES, Item, Stores
+from exchange.services.backup.stores import LEFT_OUT, PLACES, BackupItem, ServiceStores
 
 _IN_URLS: Final = frozenset(
     {"sslkey", "sslcert", "sslrootcert", "sslcrl", "passfile", "pin-source"}
@@ -35,12 +35,12 @@ class NamedFile(NamedTuple):
             "or start until this setting names the key"
         )
 
-    def left_out(self) -> Item:
+    def left_out(self) -> BackupItem:
         """The item that says that a backup lacks it."""
-        return Item(LEFT_OUT, self.setting, self.description)
+        return BackupItem(LEFT_OUT, self.setting, self.description)
 
 
-def named_files(stores: Stores) -> Iterator[NamedFile]:
+def named_files(stores: ServiceStores) -> Iterator[NamedFile]:
     """All that the tables name."""
     for name, table, key in settings_of(stores.tables):
         value = table[key]

@@ -13,7 +13,7 @@ from exchange.api.v1 import backup_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.rpc.call import Call
 from exchange.services.backup.named_files import named_files
-from exchange.services.backup.stores import Stores
+from exchange.services.backup.stores import ServiceStores
 from exchange.services.runtime import Context, Service
 from exchange.services.runtime.definition import service_names
 
@@ -32,7 +32,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class StoreBackupServicer:
     """The gRPC servicer that streams this process's service stores for a venue backup."""
 
-    def __init__(self, stores: Stores) -> None:
+    def __init__(self, stores: ServiceStores) -> None:
         self._stores = stores
 
     async def ReadStores(
@@ -58,7 +58,7 @@ class StoreBackupServicer:
 async def run(ctx: Context[Config]) -> None:
     """Serve until cancelled."""
     tables = msgspec.to_builtins(ctx.settings, str_keys=True)
-    servicer = StoreBackupServicer(Stores(tables, ctx.path(""), Path(ctx.settings.data_dir)))
+    servicer = StoreBackupServicer(ServiceStores(tables, ctx.path(""), Path(ctx.settings.data_dir)))
     await ctx.serve_grpc(pb.DESCRIPTOR.services_by_name["StoreBackupService"], servicer)
     ctx.ready()
     await asyncio.Event().wait()

@@ -27,7 +27,7 @@ PLACES: Final = {
 SQLITE_FILE: Final = "store.sqlite"
 
 
-class Item(NamedTuple):
+class BackupItem(NamedTuple):
     """One file, database dump or omission in the backup of a service's stores.
 
     Attributes:
@@ -41,7 +41,7 @@ class Item(NamedTuple):
     content: Iterable[bytes] = ()
 
 
-class Stores(NamedTuple):
+class ServiceStores(NamedTuple):
     """Locates and reads the stores of one service process for a backup.
 
     It has the configuration's tables, and where relative paths start.
@@ -74,43 +74,45 @@ class Stores(NamedTuple):
                 return place / Path(name).relative_to(default)
         return self.data_dir / service / name
 
-    def read(self, services: Iterable[str], dumped: set[str]) -> Iterator[Item]:
+    def read(self, services: Iterable[str], dumped: set[str]) -> Iterator[BackupItem]:
         """The state of some services. `dumped` has the databases to skip, and is added to."""
         for service in services:
             url, places = self.setting(service, "database"), self.elsewhere(service)
             if postgres.is_postgres(url):
-                yield Item(DATABASE, service, name := postgres.address(url))
+                yield BackupItem(DATABASE, service, name := postgres.address(url))
                 if name not in dumped:
                     dumped.add(name)
-                    yield Item(DUMP, service, name, dump_directly(service, url, self.tables))
+                    yield BackupItem(DUMP, service, name, dump_directly(service, url, self.tables))
             elif url and SQLITE_FILE not in places:
                 raise StoreError(f"{service}.database is neither PostgreSQL nor SQLite")
             yield from self._files(service, places)
             yield from self.never_copied(service)
 
-    def never_copied(self, service: str) -> Iterator[Item]:
+    def never_copied(self, service: str) -> Iterator[BackupItem]:
         """The state of a service that no kind of backup has."""
         if "://" in (place_url := self.setting(service, "store")):
-            yield Item(LEFT_OUT, service, f"{place_url}, which stays in its bucket")
+            yield BackupItem(LEFT_OUT, service, f"{place_url}, which stays in its bucket")
         if service in COLD_SERVICES and (cold_url := self.setting("cold_storage", "url")):
-            yield Item(LEFT_OUT, service, f"old data in {cold_url}, which stays in its bucket")
+            yield BackupItem(
+                LEFT_OUT, service, f"old data in {cold_url}, which stays in its bucket"
+            )
         if self.setting(service, "pkcs11"):
-            yield Item(LEFT_OUT, service, "the signing keys in the PKCS#11 token")
+            yield BackupItem(LEFT_OUT, service, "the signing keys in the PKCS#11 token")
         for path in unreadable_files(self.data_dir / service):
-            yield Item(LEFT_OUT, service, f"{path}, which was set aside as damaged")
+            yield BackupItem(LEFT_OUT, service, f"{path}, which was set aside as damaged")
 
-    def _files(self, service: str, places: dict[str, Path]) -> Iterator[Item]:
+    def _files(self, service: str, places: dict[str, Path]) -> Iterator[BackupItem]:
         """The database comes first, so the files that it refers to are at least as new."""
         if SQLITE_FILE in places:
             yield from _placed(service, SQLITE_FILE, places[SQLITE_FILE])
         for name, content in read_tree("", self.data_dir / service):
             if not any(Path(name).is_relative_to(default) for default in places):
-                yield Item(FILE, service, name, content)
+                yield BackupItem(FILE, service, name, content)
         for default in sorted(places.keys() - {SQLITE_FILE}):
             yield from _placed(service, default, places[default])
 
 
-def _placed(service: str, default: str, place: Path) -> Iterator[Item]:
+def _placed(service: str, default: str, place: Path) -> Iterator[BackupItem]:
     if not place.exists():
-        yield Item(LEFT_OUT, service, f"{place}, which does not exist")
-    yield from (Item(FILE, service, *one) for one in read_tree(default, place))
+        yield BackupItem(LEFT_OUT, service, f"{place}, which does not exist")
+    yield from (BackupItem(FILE, service, *one) for one in read_tree(default, place))

@@ -30,13 +30,13 @@ from exchange.services.clearing.accounting.solvency import insolvency, real_asse
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books import fenced, valuation_price
-from exchange.services.clearing.books.chart import UNEXPLAINED
-from exchange.services.clearing.books.ledger import HOLD_PREFIX, Books
-from exchange.services.clearing.books.records import Effect
+from exchange.services.clearing.books.chart_of_accounts import UNEXPLAINED
+from exchange.services.clearing.books.open_state import HOLD_PREFIX, ClearingBooks
+from exchange.services.clearing.books.records import QueuedCommand
 from exchange.services.clearing.books.views import owner
-from exchange.services.clearing.incident_executor import Executor
+from exchange.services.clearing.incident_executor import IncidentExecutor
 from exchange.services.clearing.progress import (
-    Progress,
+    ClearingProgress,
     ProgressWriter,
     Unsettled,
     hold_securities,
@@ -44,7 +44,7 @@ from exchange.services.clearing.progress import (
     unsettled_securities,
 )
 from exchange.services.clearing.risk.debts import debt_alarms
-from exchange.services.clearing.sender import Sender
+from exchange.services.clearing.sender import EngineCommandSender
 from exchange.services.clearing.succession import fence
 from exchange.services.clearing.succession.commands import DefaultCommands
 from exchange.services.runtime import Shard
@@ -66,22 +66,22 @@ _PER_CUSTOMER = frozenset({"copy_controls", "link_accounts", "port_balances"})
 _UNLOGGED = frozenset({"merge_indices", "empty_wallets", "fund_writer", "fund_assignment"})
 
 
-class _Work(NamedTuple):
+class _PendingWork(NamedTuple):
     """What clearing's books currently need done: commands, holds, alarms and due times."""
 
-    effects: list[tuple[str, Effect]]
+    effects: list[tuple[str, QueuedCommand]]
     holds: list[tuple[int, int, str, int]]
     alarms: dict[str, str]
     date: str
     due_ns: int
-    progress: Progress
+    progress: ClearingProgress
     has_incidents: bool
     records: due_records.DueRecords
     unsettled: Unsettled
     exercises_read: int
 
 
-def stale_holds(books: Books) -> list[tuple[int, int, str, int]]:
+def stale_holds(books: ClearingBooks) -> list[tuple[int, int, str, int]]:
     """Shard, account, asset and new amount of each withdrawal hold that must change."""
     pending = books.pending if books.rules.hold_unsettled else {}
     found = []
@@ -94,7 +94,7 @@ def stale_holds(books: Books) -> list[tuple[int, int, str, int]]:
     return found
 
 
-class Agent:
+class ClearingAgent:
     """Clearing's acting half: it sends the books' commands and holds, and raises their alarms.
 
     It runs while this copy of the service holds the lease.
@@ -107,7 +107,7 @@ class Agent:
         self._tick_s = FIRST_TICK_S
         self._asked: set[int] = set()
         self._progress = ProgressWriter(keeper)
-        self._incidents = Executor(keeper)
+        self._incidents = IncidentExecutor(keeper)
         self._owes_batch = False  # of busts, which the last round put off
 
     async def learn_rules(self) -> None:
@@ -165,7 +165,7 @@ class Agent:
         self._next_scan = began + max(DEBT_SCAN_S, (time.monotonic() - began) / DEBT_SCAN_SHARE)
         return pause_s
 
-    def _raise_alarms(self, work: _Work) -> None:
+    def _raise_alarms(self, work: _PendingWork) -> None:
         for name, problem in work.alarms.items():
             self._ctx.alarm(name, problem)
 
@@ -225,13 +225,15 @@ class Agent:
                 await self._ctx.client.put_record(CLEARING_PROGRESS, _TICK, b"")
                 self._plan_tick(backs_off=True)
 
-    async def _report_progress(self, shard: Shard, work: _Work, down: list[str], seq: int) -> None:
+    async def _report_progress(
+        self, shard: Shard, work: _PendingWork, down: list[str], seq: int
+    ) -> None:
         await hold_securities(shard, work.unsettled)
         await self._progress.confirm_exercises(shard, work.exercises_read, seq)
         await due_records.raise_payoffs(shard, work.records.payoffs)  # an adjustment converts them
         await self._progress.write(shard, work.progress, down)
 
-    async def _send_queue(self, work: _Work, up: list[Shard]) -> None:
+    async def _send_queue(self, work: _PendingWork, up: list[Shard]) -> None:
         """The queued commands, then the records and the busts that follow them."""
         keeper = self._keeper
         if await self._send_all(work.effects):
@@ -245,7 +247,7 @@ class Agent:
             if not self._owes_batch:
                 await self._incidents.send_batch()
 
-    async def _send_all(self, effects: list[tuple[str, Effect]]) -> bool:
+    async def _send_all(self, effects: list[tuple[str, QueuedCommand]]) -> bool:
         """Whether the queue was applied. It ends early where the books must see a result.
 
         Exercises do not count: no due record depends on one, and members could keep some queued.
@@ -259,7 +261,7 @@ class Agent:
                 break
         return not unapplied and len(effects) < ROUND_MAX
 
-    def _leaves_mark(self, effect: Effect) -> bool:
+    def _leaves_mark(self, effect: QueuedCommand) -> bool:
         """An exercise's mark keeps debits from fetching cash on its shard until the next round."""
         return effect.action == "exercise" and self._ctx.is_sharded
 
@@ -271,10 +273,10 @@ class Agent:
             **owner(self._keeper.market, account),
         )
 
-    async def _send(self, key: str, effect: Effect) -> str:
+    async def _send(self, key: str, effect: QueuedCommand) -> str:
         """Returns why the command was refused, or ""."""
         outcome = pb.ClearingCommandOutcome(request_id=new_id(), command_id=key)
-        sender = Sender(self._ctx, self._keeper.market, key, effect)
+        sender = EngineCommandSender(self._ctx, self._keeper.market, key, effect)
         of_default = getattr(DefaultCommands(self._keeper, effect, outcome), effect.action, None)
         try:
             is_skipped = await (of_default or getattr(sender, effect.action))(**effect.arguments)
@@ -301,7 +303,7 @@ class Agent:
         return outcome.error
 
 
-def _work(books: Books) -> _Work:
+def _work(books: ClearingBooks) -> _PendingWork:
     first = fenced.sendable(books)[:ROUND_MAX]
     refused = sum(bool(effect.error) for effect in books.effects.values())
     overdue = sum(cover.is_overdue for cover in books.covers.values())
@@ -322,7 +324,7 @@ def _work(books: Books) -> _Work:
         "margin": f"{overdue} margin calls are overdue: exctl clearing margin" if overdue else "",
     }
     effects = [(key, copy(effect)) for key, effect in first]
-    return _Work(
+    return _PendingWork(
         effects,
         stale_holds(books),
         alarms,

@@ -34,8 +34,8 @@ from exchange.model.venue.venue_settings import EDITION
 from exchange.services.clearing import payout_stops, requests, shard_limit, shard_migration
 from exchange.services.clearing.accounting.opening import open_ledger
 from exchange.services.clearing.books import engine_balances, late_payments
-from exchange.services.clearing.books.history import History
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.history import ClearingHistory
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.fold import KINDS, fold, follow_edition
 from exchange.services.clearing.stated_method import was_stated
 from exchange.services.runtime import Context, Position, Shard
@@ -67,14 +67,14 @@ class Bookkeeper:
     `changed` is set after each update. Positions are by shard number.
     """
 
-    def __init__(self, ctx: Context[Any], store: Store, books: Books) -> None:
+    def __init__(self, ctx: Context[Any], store: Store, books: ClearingBooks) -> None:
         self.ctx, self.store, self.market = ctx, store, books.market
         self.positions = self._received = dict(store.positions)
         self.changed = asyncio.Event()
         self.fencing = asyncio.Lock()  # held to declare a default, or to change its fence
         self.acting = asyncio.Lock()  # held for a round, which removes records without a cause
         self._next_round: asyncio.Future[None] = asyncio.Future()
-        self._books: Books | None = books
+        self._books: ClearingBooks | None = books
         self._progress = asyncio.Condition()
         self._applying, self._verifying = asyncio.Lock(), asyncio.Lock()
         self._limits: dict[int, Position] = {}
@@ -98,7 +98,7 @@ class Bookkeeper:
     ) -> Bookkeeper:
         """Load the books and follow the log."""
         shards = {shard.name: shard.number for shard in ctx.shards if shard.name}
-        books = await store.write(lambda db: Books(db, channels, shards))
+        books = await store.write(lambda db: ClearingBooks(db, channels, shards))
         self = cls(ctx, store, books)
         is_behind = ctx.is_sharded and BEHIND in store.marks  # by an unknown number of events
         while (is_behind or self._is_rebuilding()) and any(s.is_down for s in ctx.shards):  # noqa: ASYNC110 - timed state
@@ -118,7 +118,7 @@ class Bookkeeper:
         ctx.spawn(self._follow())
         return self
 
-    async def _migrate_shards(self, books: Books) -> None:
+    async def _migrate_shards(self, books: ClearingBooks) -> None:
         """Work out each shard's balances, if events that the books have yet to apply need them."""
         await self.ctx.home.sync()
         if not self.ctx.records.get(CLEARING_DUE, BY_SHARD):
@@ -129,7 +129,7 @@ class Bookkeeper:
                 raise shard.outage()
             engine, end = found
             scratch = await self.store.write(
-                lambda db: Books(db, books.channels, books.shards), only_reads=True
+                lambda db: ClearingBooks(db, books.channels, books.shards), only_reads=True
             )
             await shard_migration.count_changes(scratch, shard, self.positions[shard.number], end)
             shard_migration.take_balances(books, shard.number, engine, scratch)
@@ -151,7 +151,7 @@ class Bookkeeper:
     def _is_rebuilding(self) -> bool:
         return any(to.seq < self._required.get(n, 0) for n, to in self.positions.items())
 
-    async def look(self, work: Callable[[Books], T]) -> T:
+    async def look(self, work: Callable[[ClearingBooks], T]) -> T:
         """Run `work`, which must change nothing, between two updates."""
         return await self.store.write(lambda db: work(self._attached(db)), only_reads=True)
 
@@ -239,7 +239,7 @@ class Bookkeeper:
         if len(value) > VALUE_BYTES_MAX:
             raise invalid("request", f"{len(value):,} bytes exceed {VALUE_BYTES_MAX:,}; split it")
 
-        def known(books: Books) -> tuple[sa.Row[Any] | None, bool]:
+        def known(books: ClearingBooks) -> tuple[sa.Row[Any] | None, bool]:
             outcome = books.history.request(request.request_id)
             is_waiting = request.request_id in books.exercises
             if outcome is None and not is_waiting:
@@ -279,7 +279,7 @@ class Bookkeeper:
             return
         async with self.engines() as engines, self._applying:
 
-            def complete(books: Books) -> None:
+            def complete(books: ClearingBooks) -> None:
                 open_ledger(books, engines)
                 engine_balances.read_shards(books, engines)
                 engine_balances.read_futures(books, engines)
@@ -342,7 +342,7 @@ class Bookkeeper:
             opened = {shard.number: position}
             await self.store.note_gap(shard.number, position.seq)
 
-            def begin(books: Books) -> None:
+            def begin(books: ClearingBooks) -> None:
                 engine_balances.open_from(books, engine, shard.number)
                 for record in () if shard.number else engine.records(POLICIES, EDITION, 1):
                     if record.key == EDITION:
@@ -415,7 +415,7 @@ class Bookkeeper:
         def origin(item: tuple[int, EventBatch]) -> tuple[int, bool]:
             return item[0], item[1].head.last_seq <= self._booked_before.get(item[0], 0)
 
-        def change(books: Books) -> None:
+        def change(books: ClearingBooks) -> None:
             for (shard, books.is_replaying), run in groupby(due, origin):
                 fold(books, list(map(itemgetter(1), run)), shard)
             if self.ctx.is_sharded:
@@ -430,7 +430,9 @@ class Bookkeeper:
         self.positions = goal
         await self._notify()
 
-    async def _write(self, change: Callable[[Books], None], positions: dict[int, Position]) -> None:
+    async def _write(
+        self, change: Callable[[ClearingBooks], None], positions: dict[int, Position]
+    ) -> None:
         def run(db: sa.Connection) -> None:
             books, self._books = self._attached(db), None  # nobody may see a half-made change
             change(books)
@@ -441,10 +443,10 @@ class Bookkeeper:
         self._saved_at = time.monotonic()
         self.changed.set()
 
-    def _attached(self, db: sa.Connection) -> Books:
+    def _attached(self, db: sa.Connection) -> ClearingBooks:
         if self._books is None:
             raise NotServing("SERVICE_NOT_RUNNING", "the clearing service is restarting")
-        self._books.history = History(db)
+        self._books.history = ClearingHistory(db)
         return self._books
 
     async def _until(self, condition: Callable[[], bool]) -> None:

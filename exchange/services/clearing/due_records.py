@@ -20,7 +20,7 @@ from exchange.model.versions.rules_version import RULES_12
 from exchange.services.clearing.accounts import interest
 from exchange.services.clearing.amounts import BP
 from exchange.services.clearing.assets import bonds, options, precedence
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.calendars import add_days, end_ns
 from exchange.services.runtime import Shard
 
@@ -47,7 +47,7 @@ class DueRecords(NamedTuple):
     payoffs: dict[str, str]
 
 
-def due_records(books: Books) -> DueRecords:
+def due_records(books: ClearingBooks) -> DueRecords:
     """The records that fit the books."""
     shards = {shard for shard, version in books.engine_rules.items() if version >= RULES_12}
     if not shards:
@@ -124,7 +124,7 @@ async def raise_payoffs(shard: Shard, wanted: Mapping[str, str]) -> None:
                 await shard.sync()
 
 
-def _payments(books: Books, refused: set[str]) -> dict[str, str | None]:
+def _payments(books: ClearingBooks, refused: set[str]) -> dict[str, str | None]:
     retiring = {x.arguments["instrument"] for x in books.effects.values() if x.action == "retire"}
     found: dict[str, str | None] = {}
     for key, instrument in books.market.instruments.items():
@@ -138,7 +138,7 @@ def _payments(books: Books, refused: set[str]) -> dict[str, str | None]:
     return found
 
 
-def payoffs(books: Books, final_prices: Mapping[int, int]) -> dict[str, str]:
+def payoffs(books: ClearingBooks, final_prices: Mapping[int, int]) -> dict[str, str]:
     """`DueRecords.payoffs` at these prices."""
     found = {}
     for key in books.expiries if final_prices else ():
@@ -154,7 +154,7 @@ def payoffs(books: Books, final_prices: Mapping[int, int]) -> dict[str, str]:
     return found
 
 
-def _unusual_due_ns(books: Books, instrument: Instrument) -> int | None:
+def _unusual_due_ns(books: ClearingBooks, instrument: Instrument) -> int | None:
     expiry_ns = books.expiries.get(instrument.instrument_id)
     if expiry_ns is None:  # it was listed after its expiry, or staff discarded its retirement
         return NEVER
@@ -164,5 +164,5 @@ def _unusual_due_ns(books: Books, instrument: Instrument) -> int | None:
     return None if expiry_ns == instrument.expiry_ts_ns else settlement_ns
 
 
-def _start_ns(books: Books, day: str) -> int:
+def _start_ns(books: ClearingBooks, day: str) -> int:
     return end_ns(add_days(day, -1), books.rules.zone) - books.head.ahead_ns

@@ -12,7 +12,7 @@ from operator import attrgetter
 
 from msgspec.structs import replace
 
-from exchange.client.away_fill import AwayFill, Booking, booking
+from exchange.client.away_fill import AwayFill, AwayFillBooking, booking
 from exchange.client.lot_basis import LotBasis
 from exchange.feeds.refdata.records import read_record
 from exchange.model import event as ev
@@ -57,7 +57,7 @@ from exchange.services.clearing import requests, timetable, trades
 from exchange.services.clearing.accounting import own_accounts, payments
 from exchange.services.clearing.accounts import charges, interest, loan_hold
 from exchange.services.clearing.accounts.currencies import before_listing
-from exchange.services.clearing.accounts.moves import Moves
+from exchange.services.clearing.accounts.moves import InternalMoves
 from exchange.services.clearing.accounts.side_changes import SideChanges
 from exchange.services.clearing.amounts import ONE
 from exchange.services.clearing.assets import (
@@ -82,9 +82,14 @@ from exchange.services.clearing.books import (
     shard_cash,
     valuation_price,
 )
-from exchange.services.clearing.books.ledger import AWAY_TRADE, COMMAND_PREFIX, HOLD_PREFIX, Books
 from exchange.services.clearing.books.lots import note_fraction
-from exchange.services.clearing.books.records import Effect, House, Leg, StatedPrice
+from exchange.services.clearing.books.open_state import (
+    AWAY_TRADE,
+    COMMAND_PREFIX,
+    HOLD_PREFIX,
+    ClearingBooks,
+)
+from exchange.services.clearing.books.records import HouseAccount, Leg, QueuedCommand, StatedPrice
 from exchange.services.clearing.books.shard_events import book_id, note_margin, translated
 from exchange.services.clearing.defaults import futures, perpetuals, procedure, withdrawals
 from exchange.services.clearing.incidents import late_bust, register
@@ -133,7 +138,7 @@ _OWN_REQUEST = re.compile(rf"{COMMAND_PREFIX}[0-9a-f]{{24}}\.([0-9]{{1,9}})")
 _units = attrgetter("asset_class", "currency", "qty_decimals", "base_asset")
 
 
-def fold(books: Books, batches: Sequence[EventBatch], shard: int = 0) -> None:
+def fold(books: ClearingBooks, batches: Sequence[EventBatch], shard: int = 0) -> None:
     """Apply one shard's batches in order. Runs that hold only trades are read as columns."""
     run: list[EventBatch] = []
     due_ns = timetable.next_due_ns(books)
@@ -155,13 +160,13 @@ def fold(books: Books, batches: Sequence[EventBatch], shard: int = 0) -> None:
             _follow_accruals(books, shard, (record.event for record in records))
             records = [x for x in records if not isinstance(x.event, ObligationChanged)]
             books.cause = shard, records[0].seq
-            _Command(books, fees, shard, [record.event for record in records]).apply()
+            _CommandBooker(books, fees, shard, [record.event for record in records]).apply()
         procedure.fall_due(books)  # last: the entry may have moved the guard price again
         due_ns = timetable.next_due_ns(books)
     _clear(books, run, shard)
 
 
-def _follow_accruals(books: Books, shard: int, events: Iterable[ev.Event]) -> None:
+def _follow_accruals(books: ClearingBooks, shard: int, events: Iterable[ev.Event]) -> None:
     for event in events:
         if isinstance(event, ObligationChanged):
             charges.follow_accrual(books, shard, event)
@@ -175,7 +180,7 @@ def fees_in(batches: Sequence[EventBatch]) -> dict[int, tuple[int, int]]:
     return {trade_id: (buy, sell) for trade_id, buy, sell in found}
 
 
-def _clear(books: Books, run: list[EventBatch], shard: int) -> None:
+def _clear(books: ClearingBooks, run: list[EventBatch], shard: int) -> None:
     if run:
         found = [one.tolist() for one in columns(run, ev.Trade, *trades.COLUMNS).values()]
         if books.shards:
@@ -196,14 +201,18 @@ def _clear(books: Books, run: list[EventBatch], shard: int) -> None:
         run.clear()
 
 
-class _Command:
+class _CommandBooker:
     """Applies the events of one engine command to clearing's books.
 
     Its first events say what the later ones mean.
     """
 
     def __init__(
-        self, books: Books, fees: dict[int, tuple[int, int]], shard: int, events: list[ev.Event]
+        self,
+        books: ClearingBooks,
+        fees: dict[int, tuple[int, int]],
+        shard: int,
+        events: list[ev.Event],
     ) -> None:
         self._books, self._fees, self._shard, self._events = books, fees, shard, events
         self._sides = SideChanges(books, shard, events)
@@ -211,21 +220,21 @@ class _Command:
         self._trade_before = books.head.last_trade
         self._request_id = self._split_unit = ""
         self._is_booked = self._is_ours = self._is_revision = self._may_end_wait = False
-        self._causeless: Effect | None = None
-        self._effect: Effect | None = None
+        self._causeless: QueuedCommand | None = None
+        self._effect: QueuedCommand | None = None
         self._roundings: list[Leg] = []
         self._overtaken: overtaken.Targets = {}
-        self._calls: covered_writers.Parties | None = None
+        self._calls: covered_writers.CoveredCallParties | None = None
         self._moved: list[Leg] = []
         self._is_booked_split = self._changes_actions = self._revises_interest = False
         self._exercised: list[OptionExercised] = []
 
     @cached_property
-    def _moves(self) -> Moves:
-        return Moves(self._books, self._shard, self._events)
+    def _moves(self) -> InternalMoves:
+        return InternalMoves(self._books, self._shard, self._events)
 
     @cached_property
-    def _away(self) -> Booking | None:
+    def _away(self) -> AwayFillBooking | None:
         return booking(self._events)
 
     @cached_property
@@ -457,7 +466,9 @@ class _Command:
             if "reserve" not in effect.arguments:  # else its release answers
                 exercises.answer(books, effect.number)
         elif sent:
-            self._causeless = books.causeless.put(key, Effect(0, "", "", attempt=int(sent[1])))
+            self._causeless = books.causeless.put(
+                key, QueuedCommand(0, "", "", attempt=int(sent[1]))
+            )
         elif late_bust.follow(books, request_id, self._shard, self._events):
             self._is_ours = self._is_booked = True
 
@@ -588,17 +599,19 @@ class _Command:
         """The engine pays cash in lieu exactly. Bring it to the rounded amounts in the books."""
         books, legs = self._books, self._roundings
         if residue := -sum(leg.amount for leg in legs):
-            books.record("cash in lieu", "rounding", Leg(House.ROUNDING, legs[0].unit, residue))
+            books.record(
+                "cash in lieu", "rounding", Leg(HouseAccount.ROUNDING, legs[0].unit, residue)
+            )
         books.transfer(f"rounding of cash in lieu of {books.market.name(self._split_unit)}", legs)
 
 
-def follow_edition(books: Books, record: StoredRecord) -> None:
+def follow_edition(books: ClearingBooks, record: StoredRecord) -> None:
     """Take the defaults of the edition that a record names."""
     adjustment_method.follow_edition(books, record)
     loan_hold.follow_edition(books, record)
 
 
-def _activate(books: Books, shard: int, version: int) -> None:
+def _activate(books: ClearingBooks, shard: int, version: int) -> None:
     books.note_rules(shard, version)
     ex_date_holds.repeat(books)
     ex_date_holds.follow(books)
@@ -607,7 +620,7 @@ def _activate(books: Books, shard: int, version: int) -> None:
         bonds.declare_coupon(books, books.market.instruments[key])
 
 
-def _change_instrument(books: Books, new: Instrument) -> None:
+def _change_instrument(books: ClearingBooks, new: Instrument) -> None:
     key = new.instrument_id
     old = books.market.instruments.get(key, new)
     if _units(old) != _units(new):

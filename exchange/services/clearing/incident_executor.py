@@ -17,11 +17,11 @@ from exchange.client import InvalidRequestError, RefusedError, new_id
 from exchange.model.store.shards import WRONG_SHARD, shard_number
 from exchange.services.clearing.accounts.forced_trades import forced_sides
 from exchange.services.clearing.bookkeeper import Bookkeeper
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Effect, Incident, Leg, TradeRow
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import Incident, Leg, QueuedCommand, TradeRow
 from exchange.services.clearing.incidents import late_bust
-from exchange.services.clearing.incidents.finality import Finality
-from exchange.services.clearing.sender import Sender
+from exchange.services.clearing.incidents.finality import FinalityCheck
+from exchange.services.clearing.sender import EngineCommandSender
 
 BATCH = 50
 REFUSAL_BYTES_MAX = 280
@@ -31,7 +31,7 @@ RETRY_S = 1.0
 _CHECK_AGAIN = frozenset({"INSTRUMENT_CHANGED", "SYMBOL_MOVED", WRONG_SHARD})
 
 
-class _Step(NamedTuple):
+class _BustStep(NamedTuple):
     """One trade of an incident that is to be busted next.
 
     `legs` are set for a late bust. `shard` has the instrument now.
@@ -46,7 +46,7 @@ class _Step(NamedTuple):
     refusal: str
 
 
-class Executor:
+class IncidentExecutor:
     """Sends the trade busts of open incidents to the engines, in batches."""
 
     def __init__(self, keeper: Bookkeeper) -> None:
@@ -101,7 +101,7 @@ class Executor:
     def _running_shards(self) -> set[int]:
         return {shard.number for shard in self._ctx.shards if not shard.is_down}
 
-    async def _send(self, step: _Step, since_seqs: dict[int, int]) -> str | None:
+    async def _send(self, step: _BustStep, since_seqs: dict[int, int]) -> str | None:
         """The engine's refusal, or ""; None if the trade must be checked again."""
         try:
             if await self._bust(step):
@@ -115,7 +115,7 @@ class Executor:
             return None if is_outdated or error.reason == "AWAITS_CLEARING" else error.message
         return ""
 
-    async def _bust(self, step: _Step) -> bool:
+    async def _bust(self, step: _BustStep) -> bool:
         """Whether the engine still had the trade. A restore can bring back one that was late."""
         try:
             await self._ctx.client.bust_trade(step.trade_id, step.reason)
@@ -125,25 +125,27 @@ class Executor:
             return False
         return True
 
-    async def _transfer(self, step: _Step, since_seq: int) -> int:
+    async def _transfer(self, step: _BustStep, since_seq: int) -> int:
         key = late_bust.command_key(step.trade_id)
-        effect = Effect(0, "transfer", f"bust of trade {step.trade_id}: {step.reason}")
+        effect = QueuedCommand(0, "transfer", f"bust of trade {step.trade_id}: {step.reason}")
         effect.legs = step.legs
-        sender = Sender(self._ctx, self._keeper.market, key, effect)
+        sender = EngineCommandSender(self._ctx, self._keeper.market, key, effect)
         return await sender.transfer_if_unchanged(step.instrument, step.shard, since_seq)
 
-    def _next_steps(self, books: Books, up: Container[int]) -> list[_Step]:
+    def _next_steps(self, books: ClearingBooks, up: Container[int]) -> list[_BustStep]:
         incidents = sorted(
             books.incidents.values(), key=lambda one: (self._blocked_at.get(one.id, 0), one.number)
         )
         self._forgotten = {x for x in self._forgotten if any(x in one.pending for one in incidents)}
         for incident in incidents:
             if batch := _next_trades(books, incident, up):
-                finality = Finality(books, batch)
+                finality = FinalityCheck(books, batch)
                 return [self._step(books, incident, trade, finality) for trade in batch]
         return []
 
-    def _step(self, books: Books, incident: Incident, trade: TradeRow, finality: Finality) -> _Step:
+    def _step(
+        self, books: ClearingBooks, incident: Incident, trade: TradeRow, finality: FinalityCheck
+    ) -> _BustStep:
         approved = incident.pending[trade.id]
         legs, refusal = [], ""
         if (trade.price, trade.qty) != (approved.price, approved.qty):
@@ -151,10 +153,12 @@ class Executor:
         elif approved.is_late or trade.id in self._forgotten:
             legs, refusal = late_bust.reversal(books, trade), finality.refusal(trade)
         shard = books.shard_of(trade.instrument)
-        return _Step(incident.id, trade.id, incident.reason, trade.instrument, shard, legs, refusal)
+        return _BustStep(
+            incident.id, trade.id, incident.reason, trade.instrument, shard, legs, refusal
+        )
 
 
-def _next_trades(books: Books, incident: Incident, up: Container[int]) -> list[TradeRow]:
+def _next_trades(books: ClearingBooks, incident: Incident, up: Container[int]) -> list[TradeRow]:
     """A batch ends with a liquidation, whose outcome decides on the trades before it."""
     ids = (trade_id for trade_id in incident.pending if shard_number(trade_id) in up)
     trades = filter(None, map(books.history.trade, ids))

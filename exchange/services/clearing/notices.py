@@ -28,7 +28,7 @@ BACKOFF_S_MAX = 300
 MAIL_THREADS = 4
 
 
-class Couriers:
+class NoticeQueues:
     """Delivers clearing's confirmations and margin calls, with a queue per webhook or address.
 
     It raises OperatorFault for a bad configuration.

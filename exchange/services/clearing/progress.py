@@ -16,7 +16,7 @@ from exchange.model.money.clearing_holds import (
 from exchange.model.store.namespaces import CLEARING_PROGRESS
 from exchange.model.versions.rules_version import RULES_11
 from exchange.services.clearing.bookkeeper import Bookkeeper
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.runtime import Shard
 
 RECORDS_AT_ONCE = 32
@@ -24,7 +24,7 @@ Unsettled = dict[tuple[int, str], int]
 """The quantity that is yet to be received, by account and symbol."""
 
 
-class Progress(NamedTuple):
+class ClearingProgress(NamedTuple):
     """How far clearing has seen each shard's trades, and what the engines must hold until then.
 
     It covers the shards on rules version 11.
@@ -35,17 +35,17 @@ class Progress(NamedTuple):
     has_coupons: bool
 
 
-def progress_of(books: Books) -> Progress:
+def progress_of(books: ClearingBooks) -> ClearingProgress:
     """How far the books are."""
     shards = (shard for shard, version in books.engine_rules.items() if version >= RULES_11)
-    return Progress(
+    return ClearingProgress(
         {shard: books.last_trade_ids.get(shard, 0) for shard in shards},
         books.rules.hold_unsettled,
         any(books.market.instruments[key].bond.coupon_ppm for key in books.expiries),
     )
 
 
-def unsettled_securities(books: Books) -> Unsettled:
+def unsettled_securities(books: ClearingBooks) -> Unsettled:
     """The bought securities that must not leave the venue before they settle."""
     found = {}
     for (account, unit), qty in books.pending.items() if books.rules.hold_unsettled else ():
@@ -63,7 +63,7 @@ class ProgressWriter:
         self._first_ids: dict[int, int] = {}
         self._exercises_read: dict[int, int] = {}
 
-    async def write(self, shard: Shard, progress: Progress, down: list[str]) -> None:
+    async def write(self, shard: Shard, progress: ClearingProgress, down: list[str]) -> None:
         """Call it once all shards but those `down` have the holds of the books at `progress`."""
         number = shard.number
         if number not in progress.last_trade_ids:

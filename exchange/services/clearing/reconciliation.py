@@ -21,7 +21,7 @@ from exchange.services.clearing import fields
 Cells = dict[str, str]
 
 
-class _Layout(NamedTuple):
+class _FileLayout(NamedTuple):
     """The columns of one kind of member's reconciliation file, and the RPC to compare it with."""
 
     rpc: str
@@ -32,7 +32,7 @@ class _Layout(NamedTuple):
 
 
 _LAYOUTS = (
-    _Layout(
+    _FileLayout(
         "ListClearedTrades",
         "trades",
         "trade_id",
@@ -40,14 +40,14 @@ _LAYOUTS = (
         "account symbol qty price fee commission accrued_interest net_amount currency "
         "trade_date settlement_date",
     ),
-    _Layout(
+    _FileLayout(
         "ListObligations",
         "obligations",
         "symbol net_qty",
         "member symbol settlement_date",
         "net_qty net_amount currency",
     ),
-    _Layout(
+    _FileLayout(
         "ListSettledBalances", "balances", "asset", "member account asset", "settled pending total"
     ),
 )

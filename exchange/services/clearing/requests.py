@@ -32,8 +32,8 @@ from exchange.services.clearing.assets import (
     options,
 )
 from exchange.services.clearing.books import lots
-from exchange.services.clearing.books.ledger import Books, Plan
-from exchange.services.clearing.books.records import Effect
+from exchange.services.clearing.books.open_state import ClearingBooks, Plan
+from exchange.services.clearing.books.records import QueuedCommand
 from exchange.services.clearing.books.tables import REQUESTS
 from exchange.services.clearing.calendars import FED, WEEKDAYS, sessions
 from exchange.services.clearing.defaults import procedure
@@ -75,7 +75,7 @@ def fingerprint_of(request: Any, value: bytes) -> str:
     return fingerprint(value)
 
 
-def check(books: Books, request: Any) -> Plan:
+def check(books: ClearingBooks, request: Any) -> Plan:
     """The plan for a request. Raises ClientFault."""
     return _HANDLERS[request.DESCRIPTOR.name](books, request)
 
@@ -92,7 +92,7 @@ def decode_request(name: str, value: bytes) -> Any:
     )
 
 
-def apply(books: Books, name: str, value: bytes) -> None:
+def apply(books: ClearingBooks, name: str, value: bytes) -> None:
     """Apply a logged request once, and store its outcome."""
     try:
         request = decode_request(name, value)
@@ -116,7 +116,7 @@ def apply(books: Books, name: str, value: bytes) -> None:
         books.history.add(REQUESTS, request.request_id, fingerprint_of(request, value), *outcome)
 
 
-def _set_rules(books: Books, request: pb.SetClearingRulesRequest) -> Plan:
+def _set_rules(books: ClearingBooks, request: pb.SetClearingRulesRequest) -> Plan:
     rules, market = patched(books.rules, request.rules_json), books.market
     for name in filter(None, (rules.buy_in_agent, *rules.commissions)):
         market.member(name)
@@ -151,7 +151,7 @@ def _set_rules(books: Books, request: pb.SetClearingRulesRequest) -> Plan:
     return plan
 
 
-def _run_settlement(books: Books, request: pb.RunSettlementRequest) -> Plan:
+def _run_settlement(books: ClearingBooks, request: pb.RunSettlementRequest) -> Plan:
     through = fields.day(request.through_date, "through_date")
 
     def plan() -> str:
@@ -164,7 +164,7 @@ def _run_settlement(books: Books, request: pb.RunSettlementRequest) -> Plan:
     return plan
 
 
-def _advance_date(books: Books, _request: pb.AdvanceBusinessDateRequest) -> Plan:
+def _advance_date(books: ClearingBooks, _request: pb.AdvanceBusinessDateRequest) -> Plan:
     def plan() -> str:
         timetable.skip_day(books)
         return f"the business date is {books.head.date}"
@@ -172,7 +172,7 @@ def _advance_date(books: Books, _request: pb.AdvanceBusinessDateRequest) -> Plan
     return plan
 
 
-def _note_outcome(books: Books, outcome: pb.ClearingCommandOutcome) -> Plan:
+def _note_outcome(books: ClearingBooks, outcome: pb.ClearingCommandOutcome) -> Plan:
     def plan() -> str:
         key = books.queued_as(outcome.command_id)
         effect = books.effects.get(key)
@@ -193,14 +193,14 @@ def _note_outcome(books: Books, outcome: pb.ClearingCommandOutcome) -> Plan:
     return plan
 
 
-def _is_needed(effect: Effect) -> bool:
+def _is_needed(effect: QueuedCommand) -> bool:
     is_booked = effect.sequence and effect.action in {"adjust_option", "retire", "split"}
     return (
         bool(effect.legs or is_booked or "margins" in effect.arguments) or effect.action in _NEEDED
     )
 
 
-def _retry(books: Books, request: pb.RetryClearingCommandsRequest) -> Plan:
+def _retry(books: ClearingBooks, request: pb.RetryClearingCommandsRequest) -> Plan:
     refused = {
         key: effect
         for key, effect in books.effects.items()
@@ -225,7 +225,7 @@ def _retry(books: Books, request: pb.RetryClearingCommandsRequest) -> Plan:
     return plan
 
 
-_HANDLERS: dict[str, Callable[[Books, Any], Plan]] = {
+_HANDLERS: dict[str, Callable[[ClearingBooks, Any], Plan]] = {
     "AdvanceBusinessDateRequest": _advance_date,
     "AnnounceCorporateActionRequest": announcements.announce,
     "BuyInRequest": fails.buy_in,

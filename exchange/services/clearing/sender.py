@@ -1,4 +1,4 @@
-"""Send one queued command to the engine. Each public method is an `Effect.action`."""
+"""Send one queued command to the engine. Each public method is an `QueuedCommand.action`."""
 
 from __future__ import annotations
 
@@ -24,20 +24,22 @@ from exchange.model.money.commissions import ACCRUED
 from exchange.model.store.namespaces import DELIVERABLES, EX_DATES, INDICES
 from exchange.model.venue.editions import default_of
 from exchange.services.clearing.amounts import text
-from exchange.services.clearing.books.market import Market
-from exchange.services.clearing.books.records import Effect, Leg
+from exchange.services.clearing.books.market import ClearingMarket
+from exchange.services.clearing.books.records import Leg, QueuedCommand
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.shortfalls import cover_debits, cover_overdraft
 from exchange.services.runtime import Context, Shard
 
 
-class Sender:
+class EngineCommandSender:
     """Sends clearing's queued commands, such as transfers and exercises, to the engine.
 
     The books drop a command when its request id is acknowledged in the log.
     """
 
-    def __init__(self, ctx: Context[Any], market: Market, key: str, effect: Effect) -> None:
+    def __init__(
+        self, ctx: Context[Any], market: ClearingMarket, key: str, effect: QueuedCommand
+    ) -> None:
         self._ctx, self._client, self._market = ctx, ctx.client, market
         self._id, self._reason, self._legs = f"{key}.{effect.attempt}", effect.reason, effect.legs
 

@@ -15,34 +15,34 @@ async def run(ctx: Context[Config]) -> None:
     from exchange.api.v1.accounting_service_pb2 import DESCRIPTOR as ACCOUNTING
     from exchange.api.v1.clearing_service_pb2 import DESCRIPTOR
     from exchange.api.v1.incident_service_pb2 import DESCRIPTOR as INCIDENTS
-    from exchange.services.clearing.agent import Agent
+    from exchange.services.clearing.agent import ClearingAgent
     from exchange.services.clearing.api.accounting_servicer import AccountingServicer
     from exchange.services.clearing.api.incident_servicer import IncidentServicer
-    from exchange.services.clearing.api.servicer import Servicer
+    from exchange.services.clearing.api.servicer import ClearingServicer
     from exchange.services.clearing.bookkeeper import Bookkeeper
     from exchange.services.clearing.books.cold import move_old
     from exchange.services.clearing.books.rebuild import set_books_aside
     from exchange.services.clearing.books.tables import MIGRATIONS
     from exchange.services.clearing.mark_supply import supply_marks
-    from exchange.services.clearing.notices import Couriers
-    from exchange.services.runtime.cold.mover import Mover
+    from exchange.services.clearing.notices import NoticeQueues
+    from exchange.services.runtime.cold.mover import ColdMover
 
     for folder in ctx.config.font_dirs:
         if not ctx.path(folder).is_dir():
             raise OperatorFault(f"clearing.font_dirs: {ctx.path(folder)} is not a folder")
-    couriers = Couriers(ctx)
+    couriers = NoticeQueues(ctx)
     await ctx.lease()
     store = await ctx.open_store(MIGRATIONS, url=ctx.config.database, rewind=None)
-    mover = await Mover.open(ctx, store)
+    mover = await ColdMover.open(ctx, store)
     await ctx.rewind_store(store, set_books_aside)
     await store.guard()
     keeper = await Bookkeeper.start(ctx, store, couriers.channels)
     await keeper.rebuilt()
     couriers.start(keeper)
-    agent = Agent(keeper)
+    agent = ClearingAgent(keeper)
     await agent.learn_rules()
     await ctx.serve_grpc(
-        (DESCRIPTOR.services_by_name["ClearingService"], Servicer(keeper)),
+        (DESCRIPTOR.services_by_name["ClearingService"], ClearingServicer(keeper)),
         (ACCOUNTING.services_by_name["AccountingService"], AccountingServicer(keeper)),
         (INCIDENTS.services_by_name["IncidentService"], IncidentServicer(keeper)),
     )

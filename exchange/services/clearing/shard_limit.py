@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from exchange.services.clearing.assets import bonds, expiry, precedence
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.calendars import add_days, end_ns
 
 
-def limit_ns(books: Books, shard: int, placed: set[str]) -> int:
+def limit_ns(books: ClearingBooks, shard: int, placed: set[str]) -> int:
     """When in the log the next event is due that must count those trades; 0 if none is.
 
     `placed` are the symbols that the home shard's directory has, or may lately have had, there.
@@ -30,7 +30,7 @@ def limit_ns(books: Books, shard: int, placed: set[str]) -> int:
     return min(coming, default=0)
 
 
-def _affected(books: Books, shard: int, placed: set[str]) -> set[int]:
+def _affected(books: ClearingBooks, shard: int, placed: set[str]) -> set[int]:
     """The shard's instruments, and those of whose move the books have seen only a part."""
     moving = {unit for _, unit in books.in_transit}
     return {

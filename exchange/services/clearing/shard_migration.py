@@ -17,13 +17,15 @@ from exchange.model.money.perpetual import PerpetualChanged
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.services.clearing.assets.perpetuals import MarginPools
 from exchange.services.clearing.books import engine_balances, shard_cash
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.shard_events import book_id, translated
 from exchange.services.clearing.fold import KINDS, fees_in
 from exchange.services.runtime import Position, Shard
 
 
-async def count_changes(scratch: Books, shard: Shard, after: Position, through: Position) -> None:
+async def count_changes(
+    scratch: ClearingBooks, shard: Shard, after: Position, through: Position
+) -> None:
     """Leave in a copy of the books only what a shard's balances change by between two positions."""
     for table in scratch.shard_cash, scratch.shard_margins:
         table.clear()
@@ -38,7 +40,7 @@ async def count_changes(scratch: Books, shard: Shard, after: Position, through: 
                 return
 
 
-def _count(scratch: Books, shard: int, batch: EventBatch) -> None:
+def _count(scratch: ClearingBooks, shard: int, batch: EventBatch) -> None:
     fees = fees_in([batch])
     for _, command in groupby(batch.of_kinds(KINDS), attrgetter("command_no")):
         pools = MarginPools(scratch)
@@ -50,7 +52,7 @@ def _count(scratch: Books, shard: int, batch: EventBatch) -> None:
 
 
 def _follow_terms_and_fees(
-    scratch: Books, shard: int, event: ev.Event, fees: shard_cash.Fees
+    scratch: ClearingBooks, shard: int, event: ev.Event, fees: shard_cash.Fees
 ) -> None:
     """The fees of a trade in a perpetual are paid from its margin."""
     match event:
@@ -64,7 +66,7 @@ def _follow_terms_and_fees(
                 scratch.count_perpetual(seller, key, 0, -sell_fee)
 
 
-def take_balances(books: Books, shard: int, engine: Engine, scratch: Books) -> None:
+def take_balances(books: ClearingBooks, shard: int, engine: Engine, scratch: ClearingBooks) -> None:
     """Set a shard's balances to those of its engine, less the changes in `scratch`."""
     cash_changes, margin_changes = dict(scratch.shard_cash), dict(scratch.shard_margins)
     engine_balances.read_shards(scratch, {shard: engine})  # it knows the newer perpetuals

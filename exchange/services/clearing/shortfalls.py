@@ -12,14 +12,14 @@ from exchange.model.money.risk import AccountType
 from exchange.rpc.translate.money import cash_amount
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import text
-from exchange.services.clearing.books.market import Market
+from exchange.services.clearing.books.market import ClearingMarket
 from exchange.services.clearing.books.records import Leg
 from exchange.services.clearing.books.views import owner
 from exchange.services.runtime import Context, Shard
 
 
 async def cover_debits(
-    ctx: Context[Any], market: Market, to: Shard, legs: list[Leg], reason: str
+    ctx: Context[Any], market: ClearingMarket, to: Shard, legs: list[Leg], reason: str
 ) -> None:
     """Move withdrawable funds to the shard that will book some legs. They stay their owner's.
 
@@ -61,7 +61,7 @@ async def cover_debits(
 
 
 async def cover_overdraft(
-    ctx: Context[Any], market: Market, to: Shard, balance: tuple[int, str], reason: str
+    ctx: Context[Any], market: ClearingMarket, to: Shard, balance: tuple[int, str], reason: str
 ) -> None:
     """As `cover_debits`, for a cash account and asset that the engine has already debited."""
     account, asset = balance

@@ -6,34 +6,34 @@ from exchange.model.units import DAY_NS
 from exchange.services.clearing.accounting import closing
 from exchange.services.clearing.accounts import charges, interest, valuation
 from exchange.services.clearing.assets import bonds, corporate_actions, expiry, fixing
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.calendars import add_days, date_at, end_ns
 from exchange.services.clearing.defaults import procedure
 from exchange.services.clearing.risk import margin
 from exchange.services.clearing.settlement import depository, fails
 
 
-def next_due_ns(books: Books) -> int:
+def next_due_ns(books: ClearingBooks) -> int:
     """When in the log the passing of time next changes the books."""
     if not books.head.date:
         return 0
     return min([_next_ns(books), *books.close_outs_due.values()]) - books.head.ahead_ns
 
 
-def _next_ns(books: Books) -> int:
+def _next_ns(books: ClearingBooks) -> int:
     waiting = expiry.fixing_times(books), expiry.due_times(books), margin.deadlines(books)
     midnight = end_ns(books.head.date, books.rules.zone)
     return min([midnight, *(at_ns for times in waiting for at_ns in times.values())])
 
 
-def skip_day(books: Books) -> None:
+def skip_day(books: ClearingBooks) -> None:
     """Put the time of a sandbox's books a further day ahead of the log's."""
     log_ns = books.now_ns - books.head.ahead_ns
     books.head.ahead_ns += DAY_NS
     advance(books, log_ns)
 
 
-def advance(books: Books, log_ns: int) -> None:
+def advance(books: ClearingBooks, log_ns: int) -> None:
     """Do everything that is due up to a moment of the log, in order."""
     now_ns = log_ns + books.head.ahead_ns
     books.head.date = books.head.date or date_at(now_ns, books.rules.zone)
@@ -57,14 +57,14 @@ def advance(books: Books, log_ns: int) -> None:
         corporate_actions.advance(books)  # actions have waited for that price
 
 
-def close(books: Books, through: str = "") -> None:
+def close(books: ClearingBooks, through: str = "") -> None:
     """Collect commissions, settle and call margin. It may run any number of times a day."""
     charges.collect_commissions(books)
     depository.run_batch(books, through)
     margin.run_calls(books)
 
 
-def _end_day(books: Books) -> None:
+def _end_day(books: ClearingBooks) -> None:
     close(books)
     fails.end_day(books)
     corporate_actions.record_holders(books)
@@ -75,7 +75,7 @@ def _end_day(books: Books) -> None:
     closing.end_day(books)
 
 
-def _begin_day(books: Books) -> None:
+def _begin_day(books: ClearingBooks) -> None:
     books.head.date = add_days(books.head.date, 1)
     books.causes.drop(*books.causes)
     charges.forget_fills(books)

@@ -16,10 +16,10 @@ from exchange.services.clearing.accounts import charges
 from exchange.services.clearing.accounts.restatement import replace_trade
 from exchange.services.clearing.amounts import unit_of, unit_size, value_at
 from exchange.services.clearing.assets.bonds import accrued_amount
-from exchange.services.clearing.books.chart import CUSTOMERS, FEES
+from exchange.services.clearing.books.chart_of_accounts import CUSTOMERS, FEES
 from exchange.services.clearing.books.future_costs import is_dated
 from exchange.services.clearing.books.history import ORDER_COLUMNS
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import Leg, Obligation, TradeRow
 from exchange.services.clearing.books.standing_price import standing_price, stated_price
 from exchange.services.clearing.books.views import confirmations
@@ -46,13 +46,13 @@ _ID_BITS = 32
 _FUTURE = AssetClass.FUTURE.value
 
 
-class _Sums:
+class _NettedTrades:
     """A page of trades netted by instrument and account, before clearing books them.
 
     All in one instrument settle on the same terms.
     """
 
-    def __init__(self, books: Books) -> None:
+    def __init__(self, books: ClearingBooks) -> None:
         self._books = books
         self._sums: defaultdict[int, list[int]] = defaultdict(lambda: [0, 0, 0])
         self.terms: dict[int, tuple[str, int]] = {}  # settlement date, and whether it is deferred
@@ -110,10 +110,12 @@ class _Sums:
         return changed
 
 
-def clear_columns(books: Books, found: Sequence[list[int]], fees: Pairs, orders: Pairs) -> None:
+def clear_columns(
+    books: ClearingBooks, found: Sequence[list[int]], fees: Pairs, orders: Pairs
+) -> None:
     """As `clear`, with a list for each of COLUMNS. Plain trades get no Python object each."""
     ids, times, keys, buyers, sellers, prices, qtys, *of_orders = found
-    market, rules, head, sums = books.market, books.rules, books.head, _Sums(books)
+    market, rules, head, sums = books.market, books.rules, books.head, _NettedTrades(books)
     listed = {key: market.instruments[key] for key in dict.fromkeys(keys)}
     if not (listed and all(_is_plain(books, one) for one in listed.values())):
         clear(books, zip(*found, strict=True), fees, orders)
@@ -148,9 +150,11 @@ def clear_columns(books: Books, found: Sequence[list[int]], fees: Pairs, orders:
     sums.book()
 
 
-def clear(books: Books, trades: Iterable[tuple[int, ...]], fees: Pairs, orders: Pairs) -> None:
+def clear(
+    books: ClearingBooks, trades: Iterable[tuple[int, ...]], fees: Pairs, orders: Pairs
+) -> None:
     """Book today's trades, given as COLUMNS. Only commissions per order need `orders`."""
-    market, rules, head, sums = books.market, books.rules, books.head, _Sums(books)
+    market, rules, head, sums = books.market, books.rules, books.head, _NettedTrades(books)
     terms: dict[int, tuple[int, int, str, int, bool]] = {}
     add_side, store, marks = sums.add_side, books.history.add_trade, market.marks
     for trade_id, ts_ns, key, buyer, seller, price, qty, *of_orders in trades:
@@ -181,7 +185,7 @@ def clear(books: Books, trades: Iterable[tuple[int, ...]], fees: Pairs, orders: 
     sums.book()
 
 
-def revise(books: Books, event: TradeBusted | TradeCorrected) -> None:
+def revise(books: ClearingBooks, event: TradeBusted | TradeCorrected) -> None:
     """Reverse a trade and book its correction. What has settled gets a new, opposite obligation."""
     instrument = books.market.instruments[event.instrument_id]
     old = books.history.trade(event.trade_id)
@@ -195,10 +199,13 @@ def revise(books: Books, event: TradeBusted | TradeCorrected) -> None:
 
 
 def rebook(
-    books: Books, old: TradeRow, orders: tuple[int, int], event: TradeCorrected | None = None
+    books: ClearingBooks,
+    old: TradeRow,
+    orders: tuple[int, int],
+    event: TradeCorrected | None = None,
 ) -> TradeRow:
     """Book a trade's correction, or without one its bust. Prices stay. Returns the new row."""
-    sums, instrument = _Sums(books), books.market.instruments[old.instrument]
+    sums, instrument = _NettedTrades(books), books.market.instruments[old.instrument]
     sums.add(old, -1)
     charges.withdraw_fill(books, old, orders)
     new, change = old._replace(status="busted"), -old.qty
@@ -232,7 +239,7 @@ def rebook(
     return new
 
 
-def _pay_interest(books: Books, trade: TradeRow, sign: int) -> None:
+def _pay_interest(books: ClearingBooks, trade: TradeRow, sign: int) -> None:
     """Queue a trade's accrued interest, which ends what the engine has reserved for it (R14.4)."""
     bond, accrued = books.market.instruments[trade.instrument], sign * trade.accrued
     if not (accrued or bond.bond.coupon_ppm):
@@ -249,7 +256,7 @@ def _pay_interest(books: Books, trade: TradeRow, sign: int) -> None:
         books.command("declare_owed", reason, rows=[(trade.buyer, 0)], **terms)
 
 
-def _revise_mark(books: Books, instrument: Instrument, trade: TradeRow) -> None:
+def _revise_mark(books: ClearingBooks, instrument: Instrument, trade: TradeRow) -> None:
     key, marks = trade.instrument, books.market.marks
     if not books.has_risk_model(instrument):  # a replay must repeat what release 0.2.0 did
         marks.put(key, (trade.status == "busted" and instrument.reference_price) or trade.price)
@@ -262,7 +269,7 @@ def _revise_mark(books: Books, instrument: Instrument, trade: TradeRow) -> None:
 
 
 def _revise_opening_balance(
-    books: Books, instrument: Instrument, event: TradeBusted | TradeCorrected
+    books: ClearingBooks, instrument: Instrument, event: TradeBusted | TradeCorrected
 ) -> None:
     """The trade is older than the books, so it counts as settled."""
     versions = [(-1, event.price, event.qty, event.buy_fee, event.sell_fee)]
@@ -286,19 +293,19 @@ def _revise_opening_balance(
                 )
 
 
-def _is_plain(books: Books, instrument: Instrument) -> bool:
+def _is_plain(books: ClearingBooks, instrument: Instrument) -> bool:
     """Whether its trades need no interest, charge, conversion or notice."""
     rules, has_interest = books.rules, instrument.bond.coupon_ppm
     is_converted = _is_converted(books, instrument)
     return not (has_interest or is_converted or rules.commissions or rules.tiers or books.channels)
 
 
-def _is_converted(books: Books, instrument: Instrument) -> bool:
+def _is_converted(books: ClearingBooks, instrument: Instrument) -> bool:
     pairs, key = books.market.pairs, instrument.instrument_id
     return pairs.get(instrument.base_asset, key) != key or books.market.is_coin(instrument.currency)
 
 
-def _priced(books: Books, instrument: Instrument, trade: TradeRow) -> TradeRow:
+def _priced(books: ClearingBooks, instrument: Instrument, trade: TradeRow) -> TradeRow:
     market, currency = books.market, instrument.currency
     if instrument.bond.coupon_ppm:
         accrued = accrued_amount(instrument, trade.qty, trade.settlement_date)
@@ -312,7 +319,7 @@ def _priced(books: Books, instrument: Instrument, trade: TradeRow) -> TradeRow:
     return trade
 
 
-def _confirm(books: Books, trade: TradeRow) -> None:
+def _confirm(books: ClearingBooks, trade: TradeRow) -> None:
     market = books.market
     for account in sorted({trade.buyer, trade.seller}):
         member = market.accounts[account].member_id

@@ -11,13 +11,13 @@ from exchange.api.v1.consolidated_service_pb2 import DESCRIPTOR
 from exchange.config.address import parse_address
 from exchange.model.units import DAY_NS
 from exchange.services.consolidator.config import HOME, Config, FeedConfig, our_symbol
-from exchange.services.consolidator.feed import Feed
+from exchange.services.consolidator.feed import VenueFeed
 from exchange.services.consolidator.handlers import ccxt_feed, fix_feed, grpc_feed, itch_feed
-from exchange.services.consolidator.history import MIGRATIONS, History
-from exchange.services.consolidator.market import Market
+from exchange.services.consolidator.history import MIGRATIONS, ConsolidatedStore
+from exchange.services.consolidator.market import ConsolidatedBook
 from exchange.services.consolidator.servicer import ConsolidatedServicer
-from exchange.services.consolidator.sources import CLOSED, Tape
-from exchange.services.consolidator.supply import Supplier
+from exchange.services.consolidator.sources import CLOSED, ConsolidatedTape
+from exchange.services.consolidator.supply import IndexSupplier
 from exchange.services.runtime import Context
 from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 
@@ -41,16 +41,18 @@ async def consolidate(ctx: Context[Config]) -> None:
     venues = [await _venue(ctx, each) for each in config.feeds]
     store = await ctx.open_store(MIGRATIONS, url=config.database, rewind=None)
     lease = await ctx.lease(outlasts_home=True)
-    history = History(store, config.keep_days * DAY_NS, lease if config.database else None)
-    tape = Tape(await history.last_seq())
-    feeds = [Feed(each, tape) for each in config.feeds]
+    history = ConsolidatedStore(
+        store, config.keep_days * DAY_NS, lease if config.database else None
+    )
+    tape = ConsolidatedTape(await history.last_seq())
+    feeds = [VenueFeed(each, tape) for each in config.feeds]
     for feed, venue in zip(feeds, venues, strict=True):
         ctx.spawn(feed.keep(partial(_HANDLERS[feed.config.protocol], venue)))
     markets = {symbol: _market(ctx, symbol, feeds, tape) for symbol in config.symbols()}
     indices = {symbol: market.index for symbol, market in markets.items() if market.index}
     if supplied := {key: x for index in indices.values() for key, x in index.supplied().items()}:
         for shard in ctx.shards:
-            ctx.spawn(Supplier(ctx, shard, supplied, history).run())
+            ctx.spawn(IndexSupplier(ctx, shard, supplied, history).run())
     servicer = ConsolidatedServicer(feeds, markets, tape, history)
     await ctx.serve_grpc(DESCRIPTOR.services_by_name["ConsolidatedService"], servicer)
     gauges = {
@@ -64,7 +66,7 @@ async def consolidate(ctx: Context[Config]) -> None:
         samples = [(symbol, market.sample()) for symbol, market in markets.items()]
         trades, tape.unstored = tape.unstored, []
         await history.add(trades, [(tape.advance(), key, row) for key, row in samples if row])
-        for status in map(Feed.status, feeds):
+        for status in map(VenueFeed.status, feeds):
             ctx.alarm(
                 f"feed {status.name}", status.problem and f"feed {status.name}, {status.problem}"
             )
@@ -83,10 +85,12 @@ async def _venue(ctx: Context[Config], config: FeedConfig) -> OutsideVenue:
     return await OutsideVenue.load("consolidator.feeds", config, ctx.path)
 
 
-def _market(ctx: Context[Config], symbol: str, feeds: list[Feed], tape: Tape) -> Market:
+def _market(
+    ctx: Context[Config], symbol: str, feeds: list[VenueFeed], tape: ConsolidatedTape
+) -> ConsolidatedBook:
     if ctx.config.home:  # a feed per symbol, so that a shard that is down takes only its own
-        feeds = [Feed(FeedConfig(HOME, "", (symbol,)), tape), *feeds]
+        feeds = [VenueFeed(FeedConfig(HOME, "", (symbol,)), tape), *feeds]
         ctx.spawn(feeds[0].keep(partial(grpc_feed.follow_with, ctx.client)))
     sources = [x for feed in feeds for x in feed.sources.values() if x.symbol == symbol]
     index = next((x for x in ctx.config.indices if our_symbol(x.symbol) == symbol), None)
-    return Market(symbol, sources, index, tape)
+    return ConsolidatedBook(symbol, sources, index, tape)

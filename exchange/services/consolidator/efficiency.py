@@ -9,7 +9,7 @@ from statistics import fmean, median
 
 from exchange.api.v1 import consolidated_service_pb2 as pb
 from exchange.model.money.risk import BASIS_POINTS
-from exchange.services.consolidator.sources import Source
+from exchange.services.consolidator.sources import SourceBook
 
 SAMPLES = 300
 LAG = 5
@@ -32,7 +32,7 @@ def _window() -> deque[float]:
     return deque(maxlen=SAMPLES)
 
 
-class Efficiency:
+class PriceEfficiency:
     """Measures one symbol's price efficiency across venues, over a moving window of samples."""
 
     def __init__(self) -> None:
@@ -40,7 +40,7 @@ class Efficiency:
         self._deviations: dict[str, deque[float]] = defaultdict(_window)
         self._at_best: dict[str, deque[float]] = defaultdict(_window)
 
-    def sample(self, live: Sequence[Source], index: Decimal | None) -> None:
+    def sample(self, live: Sequence[SourceBook], index: Decimal | None) -> None:
         """Take the venues that quote both sides now."""
         midpoints = {x: midpoint for x in live if (midpoint := x.midpoint) is not None}
         if not midpoints:

@@ -12,7 +12,14 @@ from exchange.api.v1 import consolidated_service_pb2 as pb
 from exchange.cancellation import cancel_until_done
 from exchange.redaction import describe
 from exchange.services.consolidator.config import FeedConfig
-from exchange.services.consolidator.sources import CLOSED, LIVE, STATES, Levels, Source, Tape
+from exchange.services.consolidator.sources import (
+    CLOSED,
+    LIVE,
+    STATES,
+    ConsolidatedTape,
+    Levels,
+    SourceBook,
+)
 
 PAUSES_S = (0.25, 0.5, 1.0, 2.0, 5.0, 10.0)
 STEADY_S = 30.0
@@ -27,13 +34,14 @@ class GapError(Exception):
     """An outside venue's feed has lost messages, so its books must be loaded again."""
 
 
-class Feed:
+class VenueFeed:
     """The connection to one outside venue's market data, with a book for each of its symbols."""
 
-    def __init__(self, config: FeedConfig, tape: Tape) -> None:
+    def __init__(self, config: FeedConfig, tape: ConsolidatedTape) -> None:
         self.config = config
         self.sources = {
-            theirs: Source(config, ours, theirs, tape) for ours, theirs in config.names().items()
+            theirs: SourceBook(config, ours, theirs, tape)
+            for ours, theirs in config.names().items()
         }
         self.gaps = self.reconnects = 0
         self._lost_at_update = 0
@@ -63,7 +71,7 @@ class Feed:
             problem="".join(filter(str.isprintable, problem[:PROBLEM_MAX])),
         )
 
-    async def keep(self, follow: Callable[[Feed], Coroutine[Any, Any, None]]) -> None:
+    async def keep(self, follow: Callable[[VenueFeed], Coroutine[Any, Any, None]]) -> None:
         """Run a handler again whenever it fails or goes silent, until cancelled."""
         failures = 0
         while True:
@@ -109,7 +117,9 @@ async def together(*work: Coroutine[Any, Any, None]) -> None:
             task.result()
 
 
-async def check_while_quiet(source: Source, fetch: Callable[[], Awaitable[list[Levels]]]) -> None:
+async def check_while_quiet(
+    source: SourceBook, fetch: Callable[[], Awaitable[list[Levels]]]
+) -> None:
     """Tell a quiet market from a dead stream by comparing the best quotes with a fresh answer."""
     period_s, differed_at = source.config.stale_s / 4, 0
     while True:

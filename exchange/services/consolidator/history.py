@@ -54,7 +54,7 @@ def _v1(op: Any) -> None:
 MIGRATIONS = [_v1]
 
 
-class History:
+class ConsolidatedStore:
     """The consolidator's SQL store of the trades and quotes that it received.
 
     It does not follow from the log, so a fork leaves it alone.

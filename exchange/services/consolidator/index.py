@@ -10,7 +10,7 @@ import msgspec
 
 from exchange.model.money.risk import BASIS_POINTS
 from exchange.services.consolidator.config import IndexConfig, our_symbol
-from exchange.services.consolidator.sources import LIVE, Source
+from exchange.services.consolidator.sources import LIVE, SourceBook
 
 ANCHOR_S = 60.0
 """For this long, the last index decides between sources of which no majority agrees."""
@@ -20,7 +20,7 @@ USED, OUTLIER, PRE_SPLIT = "used", "outlier", "pre-split"
 _PAIR = 2
 
 
-class Split(msgspec.Struct):
+class PendingSplit(msgspec.Struct):
     """A stock split that an index is crossing: the price before and after it.
 
     `adjusted` has the venues that have quoted the new shares.
@@ -47,11 +47,11 @@ def weighted_median(prices: Iterable[tuple[Decimal, int]]) -> Decimal:
     raise ValueError("there is no median of no prices")
 
 
-def _near(quotes: dict[Source, Decimal], price: Decimal | None, bp: int) -> list[Source]:
+def _near(quotes: dict[SourceBook, Decimal], price: Decimal | None, bp: int) -> list[SourceBook]:
     return [x for x, own in quotes.items() if price is not None and is_within(own, price, bp)]
 
 
-def _is_majority(some: list[Source], quotes: dict[Source, Decimal]) -> bool:
+def _is_majority(some: list[SourceBook], quotes: dict[SourceBook, Decimal]) -> bool:
     return len(some) > max(len(quotes) // 2, 1)
 
 
@@ -61,7 +61,7 @@ def _close_median(prices: list[Decimal]) -> Decimal | None:
     return None
 
 
-class Index:
+class IndexCalculator:
     """Computes one symbol's index price as the weighted median of trusted venues' midpoints.
 
     Attributes:
@@ -71,22 +71,24 @@ class Index:
             beyond the dispersion limit.
     """
 
-    def __init__(self, config: IndexConfig, sources: Sequence[Source]) -> None:
+    def __init__(self, config: IndexConfig, sources: Sequence[SourceBook]) -> None:
         self.config, self._sources = config, sources
         self.price: Decimal | None = None
         self.statuses: dict[str, str] = {}
-        self.split: Split | None = None
+        self.split: PendingSplit | None = None
         self.last: Decimal | None = None
         self.median: Decimal | None = None
-        self._quotes: dict[Source, Decimal] = {}
+        self._quotes: dict[SourceBook, Decimal] = {}
         self._anchor_until = 0.0
 
-    def supplied(self) -> dict[str, Index]:
+    def supplied(self) -> dict[str, IndexCalculator]:
         """By symbol, what the engine gets: this index, and a copy for each of its perpetuals."""
         config = self.config
         own = {our_symbol(config.symbol): self} if config.supply != "none" else {}
         copy = msgspec.structs.replace(config, supply="index")
-        return own | {our_symbol(name): Index(copy, self._sources) for name in config.perpetuals}
+        return own | {
+            our_symbol(name): IndexCalculator(copy, self._sources) for name in config.perpetuals
+        }
 
     def update(self, now: float) -> None:
         """Compute the price at a monotonic time."""
@@ -124,11 +126,11 @@ class Index:
         ]
         return _is_majority(jumped, quotes)
 
-    def distrusts(self, source: Source) -> bool:
+    def distrusts(self, source: SourceBook) -> bool:
         """Whether its prices were wrong at the last update."""
         return self.statuses.get(source.venue) in {OUTLIER, PRE_SPLIT}
 
-    def _trusted(self, quotes: dict[Source, Decimal], now: float) -> list[Source]:
+    def _trusted(self, quotes: dict[SourceBook, Decimal], now: float) -> list[SourceBook]:
         """Each venue has one vote here, so that no weight makes a wrong price right."""
         bp = self.config.max_deviation_bp
         agreeing = _near(quotes, median(quotes.values()) if quotes else None, bp)
@@ -139,7 +141,7 @@ class Index:
         stayed = _near(quotes, self.last, bp)
         return stayed if 2 * len(stayed) >= len(quotes) else []
 
-    def _middle(self, quotes: dict[Source, Decimal], now: float) -> Decimal | None:
+    def _middle(self, quotes: dict[SourceBook, Decimal], now: float) -> Decimal | None:
         """The median of sources that disagree. With only two, the last index is the third vote."""
         close = _near(quotes, self.median, DISPERSION_BP)
         if len(close) < self.config.min_sources or not _is_majority(close, quotes):
@@ -151,7 +153,7 @@ class Index:
             return None
         return median((low, high, self.last))
 
-    def _flaw(self, source: Source, now: float) -> str:
+    def _flaw(self, source: SourceBook, now: float) -> str:
         config, midpoint, split = self.config, source.midpoint, self.split
         if (state := source.state) != LIVE:
             return state

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from decimal import Decimal
 
-from exchange.services.consolidator.index import Index, is_within
+from exchange.services.consolidator.index import IndexCalculator, is_within
 from exchange.services.consolidator.sources import text
 
 HOLD_S = 5.0
@@ -15,7 +15,7 @@ UNIT_FACTOR = 5
 class JumpGuard:
     """Holds back an index price that jumps far from the engine's, until it proves real."""
 
-    def __init__(self, symbol: str, index: Index) -> None:
+    def __init__(self, symbol: str, index: IndexCalculator) -> None:
         self._symbol, self._index = symbol, index
         self._jump: tuple[bool, float] | None = None  # whether it is upwards, and since when
 

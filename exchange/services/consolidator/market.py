@@ -10,26 +10,32 @@ from itertools import groupby, islice, repeat
 
 from exchange.api.v1 import consolidated_service_pb2 as pb
 from exchange.services.consolidator.config import HOME, IndexConfig
-from exchange.services.consolidator.efficiency import Efficiency
-from exchange.services.consolidator.index import Index
-from exchange.services.consolidator.sources import LIVE, Levels, Source, Tape, text
+from exchange.services.consolidator.efficiency import PriceEfficiency
+from exchange.services.consolidator.index import IndexCalculator
+from exchange.services.consolidator.sources import LIVE, ConsolidatedTape, Levels, SourceBook, text
 
 
-class Market:
+class ConsolidatedBook:
     """One symbol's consolidated book and statistics across all venues.
 
     The book is merged only when somebody reads it.
     """
 
     def __init__(
-        self, symbol: str, sources: Sequence[Source], index: IndexConfig | None, tape: Tape
+        self,
+        symbol: str,
+        sources: Sequence[SourceBook],
+        index: IndexConfig | None,
+        tape: ConsolidatedTape,
     ) -> None:
         self.symbol, self.sources, self._tape = symbol, sources, tape
-        self.index: Index | None = None
+        self.index: IndexCalculator | None = None
         if index:
             named = index.sources or [x.venue for x in sources if x.venue != HOME]
-            self.index = Index(index, [source for source in sources if source.venue in named])
-        self._efficiency = Efficiency()
+            self.index = IndexCalculator(
+                index, [source for source in sources if source.venue in named]
+            )
+        self._efficiency = PriceEfficiency()
         self._books: dict[int, pb.ConsolidatedBook] = {}
         self._merged_from: object = None
         self._sampled = pb.ConsolidatedQuote()
@@ -39,7 +45,7 @@ class Market:
     def _index_price(self) -> Decimal | None:
         return self.index.price if self.index else None
 
-    def _live(self) -> list[Source]:
+    def _live(self) -> list[SourceBook]:
         return [source for source in self.sources if source.state == LIVE]
 
     def book(self, depth: int) -> pb.ConsolidatedBook:

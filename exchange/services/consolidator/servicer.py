@@ -15,10 +15,10 @@ from exchange.rpc.call import Call
 from exchange.rpc.market_data.live_reader import HEARTBEAT_S
 from exchange.rpc.translate import page_token
 from exchange.services.consolidator.config import our_symbol
-from exchange.services.consolidator.feed import Feed
-from exchange.services.consolidator.history import QUOTES, TRADES, History
-from exchange.services.consolidator.market import Market
-from exchange.services.consolidator.sources import DEPTH, Tape
+from exchange.services.consolidator.feed import VenueFeed
+from exchange.services.consolidator.history import QUOTES, TRADES, ConsolidatedStore
+from exchange.services.consolidator.market import ConsolidatedBook
+from exchange.services.consolidator.sources import DEPTH, ConsolidatedTape
 
 CONFLATION_S = 0.02
 LEVELS_MAX = 25_000
@@ -32,7 +32,11 @@ class ConsolidatedServicer:
     """
 
     def __init__(
-        self, feeds: Sequence[Feed], markets: Mapping[str, Market], tape: Tape, history: History
+        self,
+        feeds: Sequence[VenueFeed],
+        markets: Mapping[str, ConsolidatedBook],
+        tape: ConsolidatedTape,
+        history: ConsolidatedStore,
     ) -> None:
         self._feeds, self._markets, self._tape, self._history = feeds, markets, tape, history
 
@@ -92,14 +96,14 @@ class ConsolidatedServicer:
                         await tape.moved.wait()
         raise call.end_of_stream()
 
-    def _market(self, symbol: str) -> Market:
+    def _market(self, symbol: str) -> ConsolidatedBook:
         if market := self._markets.get(our_symbol(symbol)):
             return market
         raise ClientFault(
             "UNKNOWN_SYMBOL", f"no feed carries {symbol[:64]!r}; see `exctl consolidated markets`"
         )
 
-    def _chosen(self, request: Any) -> tuple[list[Market], int]:
+    def _chosen(self, request: Any) -> tuple[list[ConsolidatedBook], int]:
         markets = list(dict.fromkeys(map(self._market, sorted(request.symbols or self._markets))))
         most = min(DEPTH, LEVELS_MAX // max(sum(len(market.sources) for market in markets), 1))
         if request.depth > most:

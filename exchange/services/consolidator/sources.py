@@ -33,7 +33,7 @@ def text(value: Decimal | None) -> str:
     return "" if value is None else trimmed_text(value)
 
 
-class Tape:
+class ConsolidatedTape:
     """The consolidated tape: it numbers all updates, and holds the newest trades for streams."""
 
     def __init__(self, stored_seq: int = 0) -> None:
@@ -68,7 +68,7 @@ class Tape:
         return list(takewhile(lambda trade: trade.seq > seq, reversed(self._trades)))[::-1]
 
 
-class Source:
+class SourceBook:
     """One symbol's book and trades at one outside venue. Times are monotonic.
 
     Attributes:
@@ -77,7 +77,7 @@ class Source:
         confirmed_at: when the book was last known to be the venue's.
     """
 
-    def __init__(self, config: FeedConfig, symbol: str, name: str, tape: Tape) -> None:
+    def __init__(self, config: FeedConfig, symbol: str, name: str, tape: ConsolidatedTape) -> None:
         self.config, self.symbol, self.name, self._tape = config, symbol, name, tape
         self.venue = config.name
         self.bids: Levels = []

@@ -20,8 +20,8 @@ from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import NS_PER_S, PRICE_MAX
 from exchange.model.versions.stored_format import decode_stored
 from exchange.services.consolidator.config import Config
-from exchange.services.consolidator.history import History
-from exchange.services.consolidator.index import Index, Split, is_within
+from exchange.services.consolidator.history import ConsolidatedStore
+from exchange.services.consolidator.index import IndexCalculator, PendingSplit, is_within
 from exchange.services.consolidator.jumps import JumpGuard
 from exchange.services.consolidator.sources import text
 from exchange.services.runtime import Context, Shard
@@ -33,7 +33,7 @@ ROUND_S = 5.0
 _SPLITS = kinds_of(InstrumentSplit)
 
 
-class Seen(msgspec.Struct):
+class ReferenceObservation(msgspec.Struct):
     """An instrument's reference price and last split, as the index supplier last saw them.
 
     They are as of the event `seq` of a shard.
@@ -42,14 +42,18 @@ class Seen(msgspec.Struct):
     shard: int
     seq: int
     reference: int
-    split: Split | None = None
+    split: PendingSplit | None = None
 
 
-class Supplier:
+class IndexSupplier:
     """Sends index prices to one shard's engine, as marks and as the centre of static bands."""
 
     def __init__(
-        self, ctx: Context[Config], shard: Shard, indices: Mapping[str, Index], history: History
+        self,
+        ctx: Context[Config],
+        shard: Shard,
+        indices: Mapping[str, IndexCalculator],
+        history: ConsolidatedStore,
     ) -> None:
         self._ctx, self._shard, self._indices, self._history = ctx, shard, indices, history
         self._sent: dict[str, tuple[Mark, float]] = {}
@@ -95,23 +99,27 @@ class Supplier:
             index, reference = self._indices[symbol], instrument.reference_price
             shown = PriceScale.of(instrument).decimal
             if symbol in stored:
-                seen = decode_stored(f"the consolidator's note on {symbol}", stored[symbol], Seen)
+                seen = decode_stored(
+                    f"the consolidator's note on {symbol}", stored[symbol], ReferenceObservation
+                )
                 if (start := (seen.shard, seen.seq)) not in scans:
                     scans[start] = await self._splits_since(seen, present)
                 splits, index.split = scans[start], index.split or seen.split
                 if splits and (event := splits.get(instrument.instrument_id)):
                     before = shown(event.former_reference_price or event.former_last_price)
-                    index.split = Split(before, before * event.den / event.num)
+                    index.split = PendingSplit(before, before * event.den / event.num)
                 elif seen.reference != reference and splits is None:
-                    index.split = Split(shown(seen.reference), shown(reference))
+                    index.split = PendingSplit(shown(seen.reference), shown(reference))
                 elif seen.reference != reference and index.split:
                     index.split.after = shown(reference)
-            now = Seen(self._shard.number, present, reference, index.split)
+            now = ReferenceObservation(self._shard.number, present, reference, index.split)
             notes[symbol] = msgspec.json.encode(now, order="sorted").decode()
         if notes.items() - stored.items():
             await self._history.put_notes(notes)
 
-    async def _splits_since(self, seen: Seen, present: int) -> dict[int, InstrumentSplit] | None:
+    async def _splits_since(
+        self, seen: ReferenceObservation, present: int
+    ) -> dict[int, InstrumentSplit] | None:
         """By instrument. None if the events are gone: a new reference price then counts as one."""
         shard, seq, found = self._shard, seen.seq, {}
         if seen.shard != shard.number or seq > present or shard.fork_of(seq):

@@ -12,10 +12,10 @@ from exchange.client import ClientError
 from exchange.errors import ClientFault, Overloaded
 from exchange.model.units import DAY_NS
 from exchange.protocols.fix.acceptor import Acceptor, LogonRefusedError
-from exchange.protocols.fix.codec import Message, whole_number
-from exchange.protocols.fix.connection import Connection
-from exchange.protocols.fix.session import Session
-from exchange.protocols.fix.validation import Tolerance
+from exchange.protocols.fix.codec import FixMessage, whole_number
+from exchange.protocols.fix.connection import FixConnection
+from exchange.protocols.fix.session import FixSession
+from exchange.protocols.fix.validation import TagTolerance
 from exchange.services.fix.application.dispatcher import Dispatcher
 from exchange.services.fix.application.listings import Listings
 from exchange.services.fix.application.member_reports import MemberReports
@@ -52,7 +52,7 @@ class Gateway:
         sessions.set_function(lambda: len(self.acceptor.connections))
         self._logons = Counter("lockstep_fix_logons", "FIX logons admitted.", registry=ctx.metrics)
 
-    async def authenticate(self, logon: Message, connection: Connection) -> Login:
+    async def authenticate(self, logon: FixMessage, connection: FixConnection) -> Login:
         """Check credentials and schedule. Raises LogonRefusedError."""
         ctx = self._ctx
         try:
@@ -77,7 +77,7 @@ class Gateway:
             copied_member=copied,
         )
 
-    def journal(self, user: Login, logon: Message) -> StoredJournal:
+    def journal(self, user: Login, logon: FixMessage) -> StoredJournal:
         """Open the session, claiming its SenderCompID at first use. Raises LogonRefusedError."""
         name, row = logon[49], self.store.session(logon[49])
         member = user.principal.member or STAFF + user.copied_member
@@ -109,7 +109,9 @@ class Gateway:
         self._logons.inc()
         return journal
 
-    def application(self, user: Login, session: Session, connection: Connection) -> Dispatcher:
+    def application(
+        self, user: Login, session: FixSession, connection: FixConnection
+    ) -> Dispatcher:
         """The application of an admitted session."""
         journal = cast("StoredJournal", session.journal)
         peer = Peer(self._ctx, user, session, connection, journal, listings=self._listings)
@@ -126,12 +128,12 @@ class Gateway:
                     await asyncio.sleep(0)
             await asyncio.sleep(PRUNE_EVERY_S)
 
-    def _tolerance(self, name: str) -> Tolerance:
+    def _tolerance(self, name: str) -> TagTolerance:
         config = self._ctx.config.of(name)
         listed = frozenset((*config.ignore_tags, *config.echo_tags))
-        return Tolerance(config.unknown_tags == "ignore", listed)
+        return TagTolerance(config.unknown_tags == "ignore", listed)
 
-    def _refused(self, logon: Message, text: str) -> LogonRefusedError:
+    def _refused(self, logon: FixMessage, text: str) -> LogonRefusedError:
         """Silent for a running sequence: the client would count a Logout, and so skip a report."""
         name = logon[49]
         if logon.get(141) == "Y" or self._ctx.config.of(name).explain_refusals:
@@ -141,7 +143,7 @@ class Gateway:
             return LogonRefusedError(text)
         return LogonRefusedError(f"{name}: {text}", silent=True)
 
-    def _copied_member(self, logon: Message) -> str:
+    def _copied_member(self, logon: FixMessage) -> str:
         """Whose drop copy a member of staff logs on to."""
         settings = self._ctx.config.sessions.get(logon[49])
         if settings is not None and settings.staff:
@@ -153,7 +155,7 @@ class Gateway:
             "OnBehalfOfCompID (115)"
         )
 
-    async def _principal(self, logon: Message, connection: Connection) -> Principal:
+    async def _principal(self, logon: FixMessage, connection: FixConnection) -> Principal:
         address = connection.peer.rpartition(":")[0]
         self._ctx.auth.admit(connection.transport, address)
         key, secret = logon.get(553), logon.get(554)

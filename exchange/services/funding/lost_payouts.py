@@ -16,9 +16,9 @@ from exchange.errors import invalid
 from exchange.model.money.payments import WITHDRAWAL, withdrawal_id_in
 from exchange.model.store.namespaces import LOST_PAYOUTS, MARKS
 from exchange.model.venue.findings import some_of
-from exchange.services.funding.books import RETRY_S, Books
-from exchange.services.funding.fork_pause import BY_HAND, ForkPause
+from exchange.services.funding.pause_after_restore import BY_HAND, PauseAfterRestore
 from exchange.services.funding.payment import COMPLETED, NEVER_SENT, Payment
+from exchange.services.funding.payment_books import RETRY_S, PaymentBooks
 from exchange.services.funding.schema import PAYMENTS
 
 UNLISTED = "unlisted/"
@@ -28,13 +28,13 @@ TYPO_SIMILARITY = 0.8
 """An id is a typo of another if 20 of 25 characters agree. Two random ids share about 10."""
 
 
-class LostPayouts:
+class LostPayoutDetector:
     """Finds withdrawals that a custodian paid but the venue has not booked, and stops all payouts.
 
-    `record`, `check_last_paid` and `update` run inside `Books.exclusively`.
+    `record`, `check_last_paid` and `update` run inside `PaymentBooks.exclusively`.
     """
 
-    def __init__(self, books: Books, pause: ForkPause) -> None:
+    def __init__(self, books: PaymentBooks, pause: PauseAfterRestore) -> None:
         self._books = books
         self._ctx = books.ctx
         self._pause = pause

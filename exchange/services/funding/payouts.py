@@ -19,21 +19,26 @@ from exchange.client import ClientError
 from exchange.errors import ClientFault
 from exchange.model.money.payments import WITHDRAWAL
 from exchange.model.store.namespaces import ACCOUNT_STOPS, MARKS
-from exchange.rpc.access.account_stops import require_no_stop
-from exchange.rpc.access.ported_accounts import lineage
-from exchange.services.funding.accounts import (
+from exchange.rpc.access.accounts.account_stops import require_no_stop
+from exchange.rpc.access.accounts.ported_accounts import lineage
+from exchange.services.funding.account_checks import (
     PayoutsWait,
     refused,
-    require_no_hold,
+    require_no_credential_hold,
     require_no_kill_switch,
-    require_open,
+    require_payments_allowed,
     withdrawable,
 )
-from exchange.services.funding.books import Books
-from exchange.services.funding.custody import Custodian, CustodyUnavailable, Outcome, Verb
-from exchange.services.funding.fork_pause import ForkPause, newest_loss
-from exchange.services.funding.lost_payouts import LostPayouts
-from exchange.services.funding.own_money import OwnMoney
+from exchange.services.funding.asset_terms import terms_of
+from exchange.services.funding.custodian_clients import (
+    Custodian,
+    CustodyUnavailable,
+    Verb,
+    WithdrawalOutcome,
+)
+from exchange.services.funding.house_withdrawals import HouseWithdrawalGuard
+from exchange.services.funding.lost_payouts import LostPayoutDetector
+from exchange.services.funding.pause_after_restore import PauseAfterRestore, newest_loss
 from exchange.services.funding.payment import (
     APPROVED,
     COMPLETED,
@@ -47,17 +52,17 @@ from exchange.services.funding.payment import (
     Payment,
     save,
 )
-from exchange.services.funding.reconciliation.unconfirmed import Unconfirmed
+from exchange.services.funding.payment_books import PaymentBooks
+from exchange.services.funding.payout_stops import restore_stops
+from exchange.services.funding.reconciliation.unconfirmed_balances import UnconfirmedBalances
 from exchange.services.funding.schema import ADDRESSES, PAYMENTS
-from exchange.services.funding.shard_surplus import ShardSurplus
-from exchange.services.funding.solvency import Solvency
+from exchange.services.funding.shard_surplus import ShardSurplusCheck
+from exchange.services.funding.solvency import SolvencyCheck
 from exchange.services.funding.start_holds import NOT_HANDED_OVER, StartHolds
-from exchange.services.funding.stops import restore_stops
-from exchange.services.funding.terms import terms_of
 from exchange.services.runtime.lookups import account_names
 
 
-class Handover(msgspec.Struct, frozen=True):
+class LegacyHandoverRecord(msgspec.Struct, frozen=True):
     """The log record in which release 0.3.0 names the withdrawal that it last handed over.
 
     Attributes:
@@ -72,7 +77,7 @@ HANDOVER = "handover"
 """The key of that record in MARKS, and of the store's mark with the version that it has seen."""
 HISTORY = "history"
 """The key of the store's mark with the home shard's newest fork that it has seen."""
-SUPERSEDED = msgspec.json.encode(Handover("", -1))
+SUPERSEDED = msgspec.json.encode(LegacyHandoverRecord("", -1))
 """Written under HANDOVER, so that 0.3.0 doubts its old store's open withdrawals on a downgrade."""
 
 SCAN_S = 0.5
@@ -93,28 +98,28 @@ class _Attempt(NamedTuple):
     is_held: bool
 
 
-class Payouts:
+class PayoutProcessor:
     """Sends approved withdrawals to their custodians, after all payout checks, and settles them.
 
-    `hand_over` and `apply` run inside `Books.exclusively`.
+    `hand_over` and `apply` run inside `PaymentBooks.exclusively`.
 
     Attributes:
         custodians: the automatic custodians, by name. Staff pay for any other.
     """
 
-    def __init__(self, books: Books, custodians: dict[str, Custodian]) -> None:
+    def __init__(self, books: PaymentBooks, custodians: dict[str, Custodian]) -> None:
         self.books = books
         self.custodians = custodians
         self._ctx = books.ctx
         self._store = books.store
-        self.pause = ForkPause(books, self._doubt_lost_claims)
-        self.house_guard = OwnMoney(books)
-        self.unconfirmed = Unconfirmed(books.ctx)
-        self.lost_payouts = LostPayouts(books, self.pause)
+        self.pause = PauseAfterRestore(books, self._doubt_lost_claims)
+        self.house_guard = HouseWithdrawalGuard(books)
+        self.unconfirmed = UnconfirmedBalances(books.ctx)
+        self.lost_payouts = LostPayoutDetector(books, self.pause)
         self.start_holds = StartHolds(books, self.pause, self.unconfirmed)
-        self.solvency = Solvency(books, self.start_holds.holds_asset)
+        self.solvency = SolvencyCheck(books, self.start_holds.holds_asset)
         self._lists_recent: dict[str, bool] = {}  # Whether each custodian's answers have `recent`.
-        self._shard_surplus = ShardSurplus(books.ctx)
+        self._shard_surplus = ShardSurplusCheck(books.ctx)
 
     async def recover(self) -> None:
         """At the start, deal with the withdrawals that a restore has left in doubt.
@@ -224,7 +229,7 @@ class Payouts:
             raise sending.conflict("the log had a later step")
         return sending
 
-    async def apply(self, outcome: Outcome, **changes: Any) -> Payment:
+    async def apply(self, outcome: WithdrawalOutcome, **changes: Any) -> Payment:
         """Apply a withdrawal's status at its custodian. A repeated or late one changes nothing."""
         withdrawal = await self.books.get(outcome.id)
         change = partial(self.books.change, withdrawal, **changes)
@@ -289,7 +294,7 @@ class Payouts:
             await asyncio.sleep(min(SCAN_S, poll_s))
 
     async def prepare_refund(self, payment: Payment) -> None:
-        """Ask whether a withdrawal is already paid. Call it before `Books.exclusively`."""
+        """Ask whether a withdrawal is already paid. Call it before `PaymentBooks.exclusively`."""
         try:
             if self._needs_look_up(payment):
                 await self._look_up(payment, REFUND_WAIT_S)
@@ -370,9 +375,9 @@ class Payouts:
     def _account_block(self, withdrawal: Payment) -> ClientFault | None:
         """Why no custodian may be sent a payout instruction for this account now, or None."""
         try:
-            require_open(self._ctx, withdrawal.owner)
+            require_payments_allowed(self._ctx, withdrawal.owner)
             require_no_kill_switch(self._ctx, withdrawal.owner)
-            require_no_hold(self._ctx, withdrawal.owner)
+            require_no_credential_hold(self._ctx, withdrawal.owner)
         except ClientFault as block:
             return block
         return None

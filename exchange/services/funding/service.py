@@ -13,22 +13,22 @@ from exchange.services.runtime import Context, Service
 async def run(ctx: Context[Config]) -> None:
     """Book payments and instruct custodians, as the one active copy."""
     from exchange.api.v1.funding_service_pb2 import DESCRIPTOR
-    from exchange.services.funding.books import Books
-    from exchange.services.funding.custody import open_custodians
-    from exchange.services.funding.liabilities.publisher import Publisher
-    from exchange.services.funding.notices import send_notices
-    from exchange.services.funding.payouts import Payouts
-    from exchange.services.funding.servicer import Servicer
+    from exchange.services.funding.custodian_clients import open_custodians
+    from exchange.services.funding.customer_notices import send_notices
+    from exchange.services.funding.liabilities.publisher import LiabilitiesPublisher
+    from exchange.services.funding.payment_books import PaymentBooks
+    from exchange.services.funding.payouts import PayoutProcessor
+    from exchange.services.funding.servicer import FundingServicer
 
     custodians = open_custodians(ctx)
     await ctx.lease()
-    books = await Books.open(ctx)
-    payouts = Payouts(books, custodians)
-    publisher = Publisher(books)
+    books = await PaymentBooks.open(ctx)
+    payouts = PayoutProcessor(books, custodians)
+    publisher = LiabilitiesPublisher(books)
     await payouts.recover()
     await payouts.pause.enforce()
     payouts.pause.report()
-    servicer = Servicer(payouts, publisher)
+    servicer = FundingServicer(payouts, publisher)
     await servicer.reconciler.start()
     await payouts.start_holds.start()
     await ctx.serve_grpc(DESCRIPTOR.services_by_name["FundingService"], servicer)
@@ -50,15 +50,15 @@ async def run(ctx: Context[Config]) -> None:
 
 def review(ctx: Context[Config]) -> Iterator[Finding]:
     """The risky settings of the funding service, which `exctl doctor` lists."""
+    from exchange.services.funding.asset_terms import PaymentTerms, untraded_warning
     from exchange.services.funding.lost_payouts import UNLISTED
-    from exchange.services.funding.terms import Terms, untraded
 
     if ctx.config.sandbox:
         problem = "the sandbox custodian can give customers play money"
         yield Finding("sandbox", problem, "remove funding.sandbox from services.toml", serious=True)
     for asset, _ in ctx.records.items(ASSETS):
-        terms = ctx.records.decoded_or(ASSETS, asset, Terms, None)
-        if terms and not terms.deposits_paused and (problem := untraded(ctx, asset)):
+        terms = ctx.records.decoded_or(ASSETS, asset, PaymentTerms, None)
+        if terms and not terms.deposits_paused and (problem := untraded_warning(ctx, asset)):
             fix = f"list an instrument, or run `exctl funding set {asset} --deposits-paused`"
             yield Finding("untraded", f"customers can deposit {asset}, but {problem}", fix)
     if ctx.records.count(ASSETS) and not ctx.config.confirm_start:

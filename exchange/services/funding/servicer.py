@@ -1,6 +1,6 @@
 """The gRPC FundingService: staff's RPCs, payment lists, custodian callbacks and proofs.
 
-It inherits the customers' RPCs from `CustomerDesk`.
+It inherits the customers' RPCs from `CustomerFundingServicer`.
 """
 
 from __future__ import annotations
@@ -21,12 +21,25 @@ from exchange.model.store.namespaces import ASSETS
 from exchange.model.versions.rules_version import RULES_10
 from exchange.rpc.call import Call
 from exchange.rpc.held_requests import waits
-from exchange.services.funding import decisions, lost_withdrawals, proposals, stops
-from exchange.services.funding.accounts import member_of, owner_of, refused
-from exchange.services.funding.callbacks import apply_callback
+from exchange.services.funding import (
+    book_lost_payout,
+    payout_stops,
+    settlement_proposals,
+    staff_decisions,
+)
+from exchange.services.funding.account_checks import member_of, owner_of, refused
+from exchange.services.funding.asset_terms import (
+    ASSETS_MAX,
+    PaymentTerms,
+    checked_line,
+    checked_terms,
+    terms_of,
+    untraded_warning,
+)
 from exchange.services.funding.config import MANUAL
-from exchange.services.funding.customer_desk import CustomerDesk
-from exchange.services.funding.liabilities.publisher import Publisher
+from exchange.services.funding.custodian_callbacks import apply_callback
+from exchange.services.funding.customer_requests import CustomerFundingServicer
+from exchange.services.funding.liabilities.publisher import LiabilitiesPublisher
 from exchange.services.funding.payment import (
     APPROVED,
     COMPLETED,
@@ -38,34 +51,26 @@ from exchange.services.funding.payment import (
     Payment,
     from_row,
 )
-from exchange.services.funding.payouts import Payouts
-from exchange.services.funding.reconciliation.reconciler import Reconciler
-from exchange.services.funding.removals import Removal
+from exchange.services.funding.payouts import PayoutProcessor
+from exchange.services.funding.reconciliation.reconciler import CustodyReconciler
+from exchange.services.funding.removal_and_erasure import Removal
 from exchange.services.funding.schema import PAYMENTS
-from exchange.services.funding.terms import (
-    ASSETS_MAX,
-    Terms,
-    checked_terms,
-    line,
-    terms_of,
-    untraded,
-)
 from exchange.services.runtime import lookups
 
 IDS_MAX = 100
 
 
-class Servicer(CustomerDesk):
+class FundingServicer(CustomerFundingServicer):
     """Implements the gRPC FundingService: deposits, withdrawals, reconciliation and liabilities.
 
     `is_urgent`, `conceal` and `summarize` are hooks for requests that need a second approver.
     """
 
-    def __init__(self, payouts: Payouts, publisher: Publisher) -> None:
+    def __init__(self, payouts: PayoutProcessor, publisher: LiabilitiesPublisher) -> None:
         super().__init__(payouts)
         self._publisher = publisher
         self._custodian_names = [MANUAL, *payouts.custodians]
-        self.reconciler = Reconciler(
+        self.reconciler = CustodyReconciler(
             payouts.books,
             payouts.custodians,
             payouts.unconfirmed,
@@ -100,7 +105,7 @@ class Servicer(CustomerDesk):
 
         await self._books.exclusively(store)
         stored = terms_of(ctx.records, terms.asset).message()
-        return pb.SetFundingAssetResponse(terms=stored, warning=untraded(ctx, terms.asset))
+        return pb.SetFundingAssetResponse(terms=stored, warning=untraded_warning(ctx, terms.asset))
 
     async def ListFundingAssets(self, request: Any, call: Call) -> pb.ListFundingAssetsResponse:
         """The terms of one asset, or of all."""
@@ -130,20 +135,20 @@ class Servicer(CustomerDesk):
                     await self._payouts.solvency.prepare(payment, time.time_ns())
                 elif decision == "reject":
                     await self._payouts.prepare_refund(payment)
-        review = partial(decisions.review, self._payouts, request, call.principal.name)
+        review = partial(staff_decisions.review, self._payouts, request, call.principal.name)
         reviewed = await self._books.exclusively(review)
         return pb.ReviewPaymentResponse(payment=self._audited_message(reviewed, call))
 
     async def SettlePayment(self, request: Any, call: Call) -> pb.SettlePaymentResponse:
         """Record that a payment has completed, failed, was never sent, or is reversed."""
-        request = await proposals.reveal(self._books, request)
-        settle = partial(decisions.settle, self._payouts, request, call.principal.name)
+        request = await settlement_proposals.reveal(self._books, request)
+        settle = partial(staff_decisions.settle, self._payouts, request, call.principal.name)
         settled = await self._books.exclusively(settle)
         return pb.SettlePaymentResponse(payment=self._audited_message(settled, call))
 
     async def BookLostWithdrawal(self, request: Any, call: Call) -> pb.BookLostWithdrawalResponse:
         """Book a payout that the venue has no record of."""
-        book = partial(lost_withdrawals.book, self._payouts, request, call.principal.name)
+        book = partial(book_lost_payout.book, self._payouts, request, call.principal.name)
         booked = await self._books.exclusively(book)
         return pb.BookLostWithdrawalResponse(payment=self._audited_message(booked, call))
 
@@ -172,9 +177,9 @@ class Servicer(CustomerDesk):
         records = self._ctx.records
         asset_stops = self._asset_stops()
         if request.target:
-            selected = stops.stops_of(records, request.target, asset_stops)
+            selected = payout_stops.stops_of(records, request.target, asset_stops)
         else:
-            selected = list(stops.all_stops(records, asset_stops))
+            selected = list(payout_stops.all_stops(records, asset_stops))
         remaining = [stop for stop in selected if before is None or stop.version < before]
         remaining.sort(key=lambda stop: -stop.version)
         token = str(remaining[size - 1].version) if len(remaining) > size else ""
@@ -186,14 +191,14 @@ class Servicer(CustomerDesk):
 
         async def release() -> list[pb.PayoutStop]:
             await self._ctx.home.sync()
-            lifted = await stops.release(self._ctx, request, self._asset_stops())
+            lifted = await payout_stops.release(self._ctx, request, self._asset_stops())
             await self._payouts.start_holds.update()
             await self._payouts.lost_payouts.update()
             return lifted
 
         released = await self._books.exclusively(release)
         target = released[0].target if released else None
-        if target is not None and stops.deficit(self._ctx.records, target):
+        if target is not None and payout_stops.deficit(self._ctx.records, target):
             await solvency.assess(target)
         self.reconciler.report()
         for stop in released:
@@ -244,13 +249,15 @@ class Servicer(CustomerDesk):
         if not isinstance(request, pb.SetFundingAssetRequest):
             return False
         new = checked_terms(request.terms, self._custodian_names)
-        return new.only_pauses(self._ctx.records.decoded(ASSETS, new.asset, Terms))
+        return new.only_pauses(self._ctx.records.decoded(ASSETS, new.asset, PaymentTerms))
 
     async def conceal(self, request: Any) -> Any:
         """The request as it waits in the log for a second approver, without personal data."""
         if not isinstance(request, pb.SettlePaymentRequest):
             return request
-        return await self._books.exclusively(partial(proposals.conceal, self._books, request))
+        return await self._books.exclusively(
+            partial(settlement_proposals.conceal, self._books, request)
+        )
 
     async def summarize(self, request: Any) -> str:
         """What a second approver reads of a request. An invalid one is refused at once."""
@@ -259,21 +266,21 @@ class Servicer(CustomerDesk):
         if isinstance(request, pb.AddWithdrawalAddressRequest):
             return await self._summarize_new_address(request)
         if isinstance(request, pb.BookLostWithdrawalRequest):
-            return await lost_withdrawals.sentence(self._payouts, request)
+            return await book_lost_payout.approval_summary(self._payouts, request)
         if isinstance(request, pb.ReleasePayoutsRequest):
             return self._summarize_release(request)
-        revealed = await proposals.reveal(self._books, request)
-        outcome = decisions.checked_outcome(revealed).outcome
+        revealed = await settlement_proposals.reveal(self._books, request)
+        outcome = staff_decisions.checked_outcome(revealed).outcome
         payment = await self._books.exclusively(partial(self._books.get, request.id))
         return self._summarize_settlement(request, outcome, payment)
 
     def _summarize_terms(self, request: pb.SetFundingAssetRequest) -> str:
         """For a new asset that needs no warning, the summary is empty."""
         new = checked_terms(request.terms, self._custodian_names)
-        old = self._ctx.records.decoded(ASSETS, new.asset, Terms)
+        old = self._ctx.records.decoded(ASSETS, new.asset, PaymentTerms)
         if old:
             return f"Change the payment terms of {new.asset}: {new.changes(old)}."
-        warning = untraded(self._ctx, new.asset)
+        warning = untraded_warning(self._ctx, new.asset)
         if not warning:
             return ""
         _asset_field, *other_fields = new.message().ListFields()
@@ -283,7 +290,7 @@ class Servicer(CustomerDesk):
         return f"Open {new.asset} for payments ({listed}). Warning: {warning}"
 
     def _summarize_release(self, request: pb.ReleasePayoutsRequest) -> str:
-        selected = stops.to_release(self._ctx.records, request, self._asset_stops())
+        selected = payout_stops.to_release(self._ctx.records, request, self._asset_stops())
         if not selected:
             raise ClientFault("NOT_FOUND", f"{request.target[:80]!r} has no stop")
         target = selected[0].target
@@ -311,13 +318,13 @@ class Servicer(CustomerDesk):
             summary = f"{verb} {subject}."
         else:
             summary = f"Return {subject} to review, as not paid."
-        if tag := proposals.tag_of(request):
+        if tag := settlement_proposals.tag_of(request):
             summary += f" Its reference and note are proposal {tag} in the list of payments."
         return summary
 
     def _asset_stops(self) -> list[pb.PayoutStop]:
         solvency = self._payouts.solvency
-        statements = stops.unapproved_statements(self._ctx.records) if solvency.is_on else []
+        statements = payout_stops.unapproved_statements(self._ctx.records) if solvency.is_on else []
         return solvency.asset_stops() + statements + self._payouts.start_holds.stops()
 
     async def _list_payments(
@@ -339,13 +346,13 @@ class Servicer(CustomerDesk):
             # The payments of a lost account are hidden from whoever has its name now.
             query = query.where(column.account_id != 0)
         if request.asset:
-            query = query.filter_by(asset=line(request.asset, "asset").upper())
+            query = query.filter_by(asset=checked_line(request.asset, "asset").upper())
         valid_states = ("open", *OPEN, COMPLETED, *UNDONE)
         if states := {one_of(state, valid_states, "states") for state in request.states}:
             query = query.where(_is_shown_in(states))
         if len(request.ids) > IDS_MAX:
             raise invalid("ids", f"{len(request.ids)} given; at most {IDS_MAX} are allowed")
-        if ids := [line(key, "ids") for key in request.ids]:
+        if ids := [checked_line(key, "ids") for key in request.ids]:
             query = query.where(
                 column.id.in_(ids) | column.request_id.in_(ids) | column.reference.in_(ids)
             )
@@ -354,7 +361,7 @@ class Servicer(CustomerDesk):
         rows = await self._store.rows(query.limit(size + 1))
         payments = [from_row(row).message(for_staff=is_staff) for row in rows[:size]]
         if is_staff:
-            await proposals.annotate(self._books, payments)
+            await settlement_proposals.annotate(self._books, payments)
         token = str(rows[size - 1].number) if len(rows) > size else ""
         return payments, token
 

@@ -12,8 +12,8 @@ from typing import Any, NamedTuple
 from exchange.feeds.refdata.shard_map import debited
 from exchange.model.enums import InstrumentStatus
 from exchange.model.store.namespaces import DRIFT, RECEIVED
-from exchange.model.store.shard_moves import Drift, Total, units_of
-from exchange.services.funding.accounts import PayoutsWait
+from exchange.model.store.shard_moves import MoveDrift, TransferTotal, units_of
+from exchange.services.funding.account_checks import PayoutsWait
 from exchange.services.runtime import Context
 
 
@@ -29,7 +29,7 @@ class _ShardFlow(NamedTuple):
     key: str
 
 
-class ShardSurplus:
+class ShardSurplusCheck:
     """The payout check that no shard has received more money than another has sent it.
 
     It also finds a symbol that is on two shards. It reads the service's copies of their records.
@@ -72,7 +72,7 @@ class ShardSurplus:
         versions = {}
         home_records = self._ctx.records
         for key, _ in home_records.items(DRIFT):
-            if drift := home_records.decoded(DRIFT, key, Drift):
+            if drift := home_records.decoded(DRIFT, key, MoveDrift):
                 member_account_asset = key.split("/")[-3:]
                 received_key = "/".join([drift.from_shard, *member_account_asset])
                 credited[_ShardFlow(drift.to_shard, received_key)] += units_of(drift.amount)
@@ -81,7 +81,7 @@ class ShardSurplus:
             for key, record in records.items(RECEIVED):
                 flow = _ShardFlow(shard.name, key)
                 if flow in credited or self._verified.get(flow) != record.version:
-                    total = records.decoded(RECEIVED, key, Total) or Total()
+                    total = records.decoded(RECEIVED, key, TransferTotal) or TransferTotal()
                     credited[flow] += units_of(total.amount)
                     versions[flow] = record.version
         return credited, versions

@@ -21,12 +21,12 @@ from exchange.model.store.namespaces import DEFICITS, SHORTFALLS
 from exchange.model.units import NS_PER_S
 from exchange.model.venue.findings import some_of
 from exchange.rpc.translate.money import cash_amount, cash_text
-from exchange.services.funding import stops
-from exchange.services.funding.accounts import PayoutsWait
-from exchange.services.funding.books import Books
+from exchange.services.funding import payout_stops
+from exchange.services.funding.account_checks import PayoutsWait
 from exchange.services.funding.config import SANDBOX
-from exchange.services.funding.own_money import has_ledger, leaving_equity
+from exchange.services.funding.house_withdrawals import has_ledger, leaving_equity
 from exchange.services.funding.payment import SENDING, UNKNOWN, Payment
+from exchange.services.funding.payment_books import PaymentBooks
 
 SHEET_S = 8.0
 FRESH_NS = NS_PER_S
@@ -45,13 +45,15 @@ class _Assessment(NamedTuple):
     problem: str = ""
 
 
-class Solvency:
+class SolvencyCheck:
     """Stops an asset's payouts while the venue's equity does not cover its custody shortfalls.
 
     Without `check_solvency`, each shortfall is a stop.
     """
 
-    def __init__(self, books: Books, is_held: Callable[[str], bool] = lambda _: False) -> None:
+    def __init__(
+        self, books: PaymentBooks, is_held: Callable[[str], bool] = lambda _: False
+    ) -> None:
         """`is_held` says whether an asset's payouts wait for a check after a start."""
         self._books = books
         self._ctx = books.ctx
@@ -67,7 +69,7 @@ class Solvency:
     async def prepare(self, payment: Payment, since_ns: int) -> None:
         """Assess a payout's asset, unless that has just been done after `since_ns`.
 
-        Call it before `Books.exclusively`, so that other payments do not wait for clearing.
+        Call it before `PaymentBooks.exclusively`, so that other payments do not wait for clearing.
         """
         last = self._assessments.get(payment.asset, _Assessment())
         is_fresh = last.began_ns >= since_ns and 0 <= time.time_ns() - last.ended_ns < FRESH_NS
@@ -91,7 +93,7 @@ class Solvency:
     async def assess(self, asset: str) -> None:
         """Bring an asset's deficit up to date. A failure holds its payouts, with an alarm.
 
-        Call it outside `Books.exclusively`. It takes that lock itself, so that it does not
+        Call it outside `PaymentBooks.exclusively`. It takes that lock itself, so that it does not
         write during a release.
         """
         if not self.is_on:
@@ -117,7 +119,7 @@ class Solvency:
         records = self._ctx.records
         while True:
             keys = [key for key, _ in [*records.items(DEFICITS), *records.items(SHORTFALLS)]]
-            assets = {stops.asset_in_key(key) for key in keys}
+            assets = {payout_stops.asset_in_key(key) for key in keys}
             for asset in sorted(assets | self._problems().keys()):
                 await self.assess(asset)
             await asyncio.sleep(self._ctx.config.poll_s)
@@ -125,28 +127,32 @@ class Solvency:
     def is_stopped(self, asset: str) -> bool:
         """Whether payouts are stopped. A shortfall counts until it is known to be covered."""
         last = self._assessments.get(asset)
-        if (last is None or last.problem) and stops.is_short(self._ctx.records, asset):
+        if (last is None or last.problem) and payout_stops.is_short(self._ctx.records, asset):
             return True
         return any(stop.target == asset for stop in self.asset_stops())
 
     def asset_stops(self) -> list[pb.PayoutStop]:
         """The stops of assets that staff have not released."""
         if self.is_on:
-            return list(stops.deficit_stops(self._ctx.records))
-        return list(stops.asset_stops(self._ctx.records))
+            return list(payout_stops.deficit_stops(self._ctx.records))
+        return list(payout_stops.asset_stops(self._ctx.records))
 
     def stop_text(self, key: str) -> str:
         """What the reconciliation result under ASSET/CUSTODIAN/SOURCE means for payouts."""
         records = self._ctx.records
-        asset = stops.asset_in_key(key)
+        asset = payout_stops.asset_in_key(key)
         if not self.is_on:
-            return stops.stop_text(records, key)
-        shortfall = stops.shortfall(records, key)
+            return payout_stops.stop_text(records, key)
+        shortfall = payout_stops.shortfall(records, key)
         if self.is_stopped(asset):
-            remedy = stops.remedy(key, shortfall) if shortfall else "the venue's deficit is covered"
+            remedy = (
+                payout_stops.remedy(key, shortfall)
+                if shortfall
+                else "the venue's deficit is covered"
+            )
             return f"stopped until {remedy}"
         if shortfall and shortfall.covered_by:
-            return f"the shortfall counts until {stops.remedy(key, shortfall)}"
+            return f"the shortfall counts until {payout_stops.remedy(key, shortfall)}"
         if shortfall and self._is_held(asset):
             return "payouts wait for the check after the start"
         if records.version(DEFICITS, asset):
@@ -170,22 +176,22 @@ class Solvency:
         if stopped:
             remedies = set()
             for key, _ in records.items(SHORTFALLS):
-                shortfall = stops.shortfall(records, key)
+                shortfall = payout_stops.shortfall(records, key)
                 if shortfall and not shortfall.is_accepted:
-                    remedies.add(stops.remedy(key, shortfall))
+                    remedies.add(payout_stops.remedy(key, shortfall))
             until = some_of(sorted(remedies)) if remedies else "new capital covers that"
             return (
                 f"{some_of([stop.reason for stop in stopped])}, so payouts are stopped until "
                 f"{until}. {advice}. To pay anyway, run `exctl funding release ASSET`"
             )
-        shortfalls = stops.asset_stops(records)
+        shortfalls = payout_stops.asset_stops(records)
         within_equity = [stop for stop in shortfalls if not records.version(DEFICITS, stop.target)]
         if not within_equity:
             return ""
         effect = "Payouts go on while the venue's equity covers that"
         if held_assets := {stop.target for stop in within_equity if self._is_held(stop.target)}:
             effect = f"Payouts of {some_of(held_assets)} wait for the check after the start"
-        if within_equity == stops.unapproved_statements(records):
+        if within_equity == payout_stops.unapproved_statements(records):
             advice = "To confirm the statement, run `exctl funding release ASSET`"
         return f"{some_of([stop.reason for stop in within_equity])}. {effect}. {advice}"
 
@@ -202,14 +208,14 @@ class Solvency:
         """
         leaving = await leaving_equity(self._books, asset, [SENDING, UNKNOWN])
         response = await self._ctx.client.call(GetBalanceSheetRequest(asset=asset))
-        has_shortfall = bool(stops.shortfalls_of(self._ctx.records, asset))
+        has_shortfall = bool(payout_stops.shortfalls_of(self._ctx.records, asset))
         amounts = (sheet.spare if has_shortfall else sheet.equity for sheet in response.sheets)
         return sum(cash_amount(amount, "equity") for amount in amounts) - leaving
 
     async def _record_deficit(self, asset: str, amount: int) -> None:
         """Write an asset's deficit to the log, or delete it if `amount` is 0."""
         ctx = self._ctx
-        old = stops.deficit(ctx.records, asset)
+        old = payout_stops.deficit(ctx.records, asset)
         version = ctx.records.version(DEFICITS, asset)
         if amount:
             new = (old or Deficit()).changed_to(amount)

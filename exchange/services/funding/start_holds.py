@@ -2,7 +2,7 @@
 
 Only custodians know what was paid after a snapshot, so each is asked about its open withdrawals. A
 withdrawal that the venue has lost altogether shows only in a balance, which
-`Unconfirmed` checks. If a custodian reports no balance, or a suspect one, the hold lasts
+`UnconfirmedBalances` checks. If a custodian reports no balance, or a suspect one, the hold lasts
 until staff release it.
 """
 
@@ -16,16 +16,16 @@ from exchange.errors import NotServing
 from exchange.model.money.payments import WITHDRAWAL, configured_name, ledger_name
 from exchange.model.store.namespaces import ASSETS, START_HOLDS
 from exchange.model.venue.findings import some_of
-from exchange.services.funding import node_watch
-from exchange.services.funding.accounts import refused
-from exchange.services.funding.books import RETRY_S, Books
+from exchange.services.funding import restart_detection
+from exchange.services.funding.account_checks import refused
+from exchange.services.funding.asset_terms import PaymentTerms
 from exchange.services.funding.config import SANDBOX
-from exchange.services.funding.fork_pause import ForkPause
+from exchange.services.funding.pause_after_restore import PauseAfterRestore
 from exchange.services.funding.payment import APPROVED, PENDING, REVIEW, Payment
-from exchange.services.funding.reconciliation.unconfirmed import Unconfirmed
+from exchange.services.funding.payment_books import RETRY_S, PaymentBooks
+from exchange.services.funding.payout_stops import asset_in_key, start_target
+from exchange.services.funding.reconciliation.unconfirmed_balances import UnconfirmedBalances
 from exchange.services.funding.schema import PAYMENTS
-from exchange.services.funding.stops import asset_in_key, start_target
-from exchange.services.funding.terms import Terms
 from exchange.suspension import SuspendWatch
 
 NOT_HANDED_OVER = (PENDING, REVIEW, APPROVED)
@@ -37,7 +37,9 @@ class StartHolds:
     A hold is a record in the log under ASSET/CUSTODIAN, so a second restart does not end it.
     """
 
-    def __init__(self, books: Books, pause: ForkPause, unconfirmed: Unconfirmed) -> None:
+    def __init__(
+        self, books: PaymentBooks, pause: PauseAfterRestore, unconfirmed: UnconfirmedBalances
+    ) -> None:
         self._books = books
         self._ctx = books.ctx
         self._pause = pause
@@ -70,8 +72,10 @@ class StartHolds:
         """The keys to hold: each asset's custodian, and those of the unsent withdrawals."""
         records = self._ctx.records
         paused_assets = self._pause.waiting()  # Staff reconcile these anyway.
-        terms = [records.decoded_or(ASSETS, key, Terms, None) for key, _ in records.items(ASSETS)]
-        holdings: list[Terms | Payment] = [*filter(None, terms), *unsent]
+        terms = [
+            records.decoded_or(ASSETS, key, PaymentTerms, None) for key, _ in records.items(ASSETS)
+        ]
+        holdings: list[PaymentTerms | Payment] = [*filter(None, terms), *unsent]
         return {
             _hold_key(holding)
             for holding in holdings
@@ -83,8 +87,8 @@ class StartHolds:
         ctx = self._ctx
         if not (ctx.config.confirm_start and self._books.in_use.is_set()):
             return False
-        logged = node_watch.logged_nodes(ctx)
-        running = await node_watch.running_nodes(ctx)
+        logged = restart_detection.logged_nodes(ctx)
+        running = await restart_detection.running_nodes(ctx)
         return logged.isdisjoint(running)
 
     def holds(self, payment: Payment) -> bool:
@@ -148,7 +152,7 @@ class StartHolds:
     async def update(self) -> None:
         """Log new holds, and end those that need no staff.
 
-        Runs inside `Books.exclusively`.
+        Runs inside `PaymentBooks.exclusively`.
         """
         ctx = self._ctx
         for key in sorted(self._unlogged_holds):
@@ -181,8 +185,8 @@ class StartHolds:
     async def log_nodes(self) -> None:
         """Record the running nodes, so that a restart of the service alone holds nothing."""
         if self._ctx.config.confirm_start:
-            running = await node_watch.running_nodes(self._ctx)
-            await node_watch.log_nodes(self._ctx, running)
+            running = await restart_detection.running_nodes(self._ctx)
+            await restart_detection.log_nodes(self._ctx, running)
 
     async def keep_watching(self) -> None:
         """Keep the holds and the logged nodes up to date, until cancelled.
@@ -193,7 +197,7 @@ class StartHolds:
         while True:
             try:
                 if self._was_suspended():
-                    await node_watch.forget_nodes(ctx)
+                    await restart_detection.forget_nodes(ctx)
                     raise NotServing("SERVICE_NOT_RUNNING", "its machine was suspended; restarting")
                 await self._books.exclusively(self.update)
                 await self.log_nodes()
@@ -202,5 +206,5 @@ class StartHolds:
             await asyncio.sleep(RETRY_S)
 
 
-def _hold_key(holding: Terms | Payment) -> str:
+def _hold_key(holding: PaymentTerms | Payment) -> str:
     return f"{holding.asset}/{holding.custodian}"

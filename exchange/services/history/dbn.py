@@ -18,7 +18,7 @@ from exchange.feeds.market.order_books import OrderBooks
 from exchange.model.enums import AssetClass, OptionType
 from exchange.model.market.former_terms import reads_differently
 from exchange.model.market.instrument import Instrument
-from exchange.services.runtime.history.archive import Archive
+from exchange.services.runtime.history.archive import HistoryArchive
 from exchange.services.runtime.history.files import time_of
 
 # ruff: noqa: S608 - fixed view names
@@ -53,7 +53,7 @@ class DbnOptions(NamedTuple):
     """
 
     size_decimals: int | None = None
-    archive: Archive | None = None
+    archive: HistoryArchive | None = None
     start_ns: int = 0
 
     def decimals(self, qty_decimals: int) -> int:

@@ -10,13 +10,13 @@ from exchange.model.batches.event_columns import rows
 from exchange.model.event import Trade
 from exchange.services.history.writer import GAPS
 from exchange.services.runtime.history import tables
-from exchange.services.runtime.history.archive import Archive
+from exchange.services.runtime.history.archive import HistoryArchive
 from exchange.services.runtime.history.files import TABLES, Store, file_name, seq_of, time_of
 
 
 def stored_position(store: Store) -> Position:
     """The newest stored event."""
-    archive = Archive(store)
+    archive = HistoryArchive(store)
     found = [Position(), *(Position(seq_of(name)) for name in archive.images[-1:])]
     for name in archive.segments[-1:]:
         head = archive.batches(name)[-1].head
@@ -26,7 +26,7 @@ def stored_position(store: Store) -> Position:
 
 def set_aside_after(store: Store, seq: int, folder: str) -> None:
     """Move everything after an event into a folder of the store, which is laid out like it."""
-    archive = Archive(store)
+    archive = HistoryArchive(store)
     kept = [name for name in archive.segments if seq_of(name) <= seq]
     last = archive.batches(kept[-1]) if kept else []
     head = [batch for batch in last if batch.head.last_seq <= seq]
@@ -48,7 +48,7 @@ def set_aside_after(store: Store, seq: int, folder: str) -> None:
 
 
 def _undo_amendments(
-    store: Store, archive: Archive, segments: list[str], seq: int, trade_ids: set[int]
+    store: Store, archive: HistoryArchive, segments: list[str], seq: int, trade_ids: set[int]
 ) -> None:
     """Derive the trades again that a lost bust or correction has rewritten."""
     amendments: tables.Amendments = {}

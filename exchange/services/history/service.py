@@ -56,7 +56,7 @@ def _open_writer(store: Store) -> HistoryWriter:
     return HistoryWriter(store)
 
 
-class History:
+class HistoryServicer:
     """The history service: it writes the events to Parquet, and serves those files over gRPC."""
 
     def __init__(self, ctx: Context[Config]) -> None:
@@ -199,7 +199,7 @@ async def run(ctx: Context[Config]) -> None:
     """Run the service; a configured store may be shared, so only one copy writes to it."""
     if ctx.config.store:
         await ctx.lease()
-    await History(ctx).run()
+    await HistoryServicer(ctx).run()
 
 
 SERVICE = Service(

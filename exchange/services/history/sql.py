@@ -18,7 +18,7 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.runtime.history import tables
 from exchange.services.runtime.history.archive import Progress, check_period
-from exchange.services.runtime.history.files import Files, LocalFiles, overlapping
+from exchange.services.runtime.history.files import HistoryFiles, LocalFiles, overlapping
 
 MEMORY_LIMIT = "300MB"
 _SCALED = {  # table: its prices, its quantities
@@ -52,7 +52,7 @@ FROM trades t ASOF LEFT JOIN (
 """
 
 
-class Selection(NamedTuple):
+class ViewFilter(NamedTuple):
     """The period, symbols and candle interval of the SQL views over the Parquet history.
 
     The period is half open.
@@ -71,7 +71,7 @@ def literal(text: object) -> str:
 
 @contextmanager
 def database(
-    files: Files, sql: str, selection: Selection, progress: Progress = iter
+    files: HistoryFiles, sql: str, selection: ViewFilter, progress: Progress = iter
 ) -> Iterator[duckdb.DuckDBPyConnection]:
     """A database with the views that `sql` mentions. DuckDB's errors become OperatorFault."""
     words = set(re.findall(r"\w+", sql.lower()))
@@ -101,14 +101,16 @@ def database(
             raise OperatorFault(str(error)) from error
 
 
-def _widened(table: str, selection: Selection) -> Selection:
+def _widened(table: str, selection: ViewFilter) -> ViewFilter:
     start, end, _, interval = selection
     if table == "candles":
         return selection._replace(start_ns=start - start % interval, end_ns=end + -end % interval)
-    return Selection() if table == "adjustments" else selection
+    return ViewFilter() if table == "adjustments" else selection
 
 
-def _fetch(files: Files, names: list[str], wanted: Selection, to: Path, progress: Progress) -> None:
+def _fetch(
+    files: HistoryFiles, names: list[str], wanted: ViewFilter, to: Path, progress: Progress
+) -> None:
     for number, name in enumerate(progress(overlapping(names, wanted.start_ns, wanted.end_ns))):
         path = to / f"{number:09}.parquet"
         if isinstance(files, LocalFiles) and name != names[-1]:  # the last one keeps changing
@@ -117,7 +119,7 @@ def _fetch(files: Files, names: list[str], wanted: Selection, to: Path, progress
             path.write_bytes(files.read(name))
 
 
-def _define(db: duckdb.DuckDBPyConnection, table: str, place: Path, wanted: Selection) -> None:
+def _define(db: duckdb.DuckDBPyConnection, table: str, place: Path, wanted: ViewFilter) -> None:
     files = f"{literal(place / '*.parquet')}, hive_partitioning = false"
     rows = f"FROM read_parquet({files})"
     if table == "orders":  # older files lack the last columns

@@ -22,7 +22,7 @@ from exchange.model.batches.batch import EventBatch, having, raws_of
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.model.wire.codec import BATCH_HEAD_SIZE
 from exchange.services.runtime.history import tables
-from exchange.services.runtime.history.archive import Archive, read_table
+from exchange.services.runtime.history.archive import HistoryArchive, read_table
 from exchange.services.runtime.history.files import Store, file_name, seq_of, time_of
 
 SEGMENT_BYTES = 16 << 20
@@ -42,7 +42,7 @@ GAPS = "gaps"
 _AMENDED = ("open", "high", "low", "close", "trade_count", "volume", "notional")
 
 
-def _newest_gap(store: Store, archive: Archive) -> int:
+def _newest_gap(store: Store, archive: HistoryArchive) -> int:
     """Earlier releases left no file in GAPS, but an image that came before its time."""
     images = [0, *map(seq_of, archive.images)]
     early = [seq for before, seq in pairwise(images) if seq - before < IMAGE_EVENTS]
@@ -66,7 +66,7 @@ class HistoryWriter:
             pa.set_memory_pool(pa.system_memory_pool())
         self._store = store
         self._applied: tables.Amendments
-        archive = Archive(store)
+        archive = HistoryArchive(store)
         self.market = PublicMarket(archive.image(TIMESTAMP_MAX_NS))
         self._image_seq = self.stored_seq = self.market.seq
         self.gap_seq = _newest_gap(store, archive)

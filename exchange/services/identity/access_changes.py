@@ -24,8 +24,8 @@ from exchange.model.batches.event_scan import kinds_of
 from exchange.model.store.namespaces import GATES, KEYS, REVOCATIONS, SESSIONS, USERS
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.units import NS_PER_S
+from exchange.rpc.access.accounts.kyc_status import BLOCKING, KycRecord, kyc_state, kyc_status
 from exchange.rpc.access.identities import REPEATED, Credential, User, waiting_key
-from exchange.rpc.access.kyc_status import BLOCKING, Gate, kyc_state, kyc_status
 from exchange.services.identity.batches import chunks, insert_all
 from exchange.services.identity.owners import claim
 from exchange.services.identity.schema import CHANGES
@@ -60,7 +60,7 @@ def changes_in(batches: list[EventBatch]) -> list[dict[str, Any]]:
 def _state(event: RecordChanged) -> str:
     record = event.record
     is_gate = record.namespace == GATES
-    return decode_record(GATES, record.key, record.value, Gate).state if is_gate else ""
+    return decode_record(GATES, record.key, record.value, KycRecord).state if is_gate else ""
 
 
 def _decision(event: RecordChanged) -> str:
@@ -75,7 +75,7 @@ def _decision(event: RecordChanged) -> str:
             user = None if event.deleted else decode_record(*stored, User)
             return f"given role {user.role}" if user and not user.disabled else DISABLED
         if record.namespace == GATES and not event.deleted and record.key.isdecimal():
-            return decode_record(*stored, Gate).status
+            return decode_record(*stored, KycRecord).status
     except UnreadableRecord:
         return ""  # it grants nothing, and the namespace is watched
     return ""

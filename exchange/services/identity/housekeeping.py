@@ -27,17 +27,17 @@ from exchange.model.store.namespaces import (
     USERS,
 )
 from exchange.model.units import NS_PER_S
-from exchange.rpc.access.credential_rule import HOLD_HOURS_MAX, Change
-from exchange.rpc.access.identities import Credential, Identities, User
-from exchange.rpc.access.kyc_status import (
+from exchange.rpc.access.accounts.kyc_status import (
     BLOCKING,
     IN_REVIEW,
     SUSPENDED,
-    Gate,
+    KycRecord,
     kyc_state,
     kyc_status,
 )
-from exchange.rpc.held_requests import Held
+from exchange.rpc.access.credential_rule import HOLD_HOURS_MAX, CredentialChange
+from exchange.rpc.access.identities import Credential, Identities, User
+from exchange.rpc.held_requests import HeldRequest
 from exchange.services.identity.config import Config
 from exchange.services.identity.customers.activity import SIGN_IN
 from exchange.services.identity.notices.outbox import NOTICES_KEPT_S, erase_contact, save_contact
@@ -73,7 +73,7 @@ class _Expiring(msgspec.Struct):
 async def watch_records(records: Records) -> None:
     """Raise the alarm for an unreadable record before anybody needs it."""
     kinds = dict.fromkeys((KEYS, SESSIONS, INVITATIONS), Credential)
-    for namespace, kind in {USERS: User, APPROVALS: Held, GATES: Gate, **kinds}.items():
+    for namespace, kind in {USERS: User, APPROVALS: HeldRequest, GATES: KycRecord, **kinds}.items():
         for _ in records.watch_in_steps(namespace, kind):
             await asyncio.sleep(0)
 
@@ -140,7 +140,7 @@ async def sweep(ctx: Context[Config], store: Store, now: float) -> None:
 
 async def _drop_expired(ctx: Context[Config], store: Store, now: float) -> None:
     async for key, record in _slowly(ctx.records.items(CREDENTIAL_CHANGES)):
-        change = ctx.records.decoded_or(CREDENTIAL_CHANGES, key, Change, None)
+        change = ctx.records.decoded_or(CREDENTIAL_CHANGES, key, CredentialChange, None)
         if change and change.held_since < now - HOLD_HOURS_MAX * 3600:
             await ctx.client.delete_record(CREDENTIAL_CHANGES, key, expected_version=record.version)
     is_old = ACTIVITY.c.ts_ns < int(now - SIGN_INS_KEPT_S) * NS_PER_S

@@ -14,7 +14,7 @@ from exchange.services.runtime import Context, Position
 from exchange.services.runtime.personal_data import protect
 from exchange.services.runtime.state.rewinding import Rewind
 from exchange.services.runtime.state.store import Store
-from exchange.services.runtime.state.store_rewind import Rewound, copy_aside
+from exchange.services.runtime.state.store_rewind import RewindResult, copy_aside
 
 DIVERGED = "diverged"
 """A mark: the log went back without a fork, and no operator has asked for a rebuild since."""
@@ -26,7 +26,7 @@ async def open_identity_store(ctx: Context[Config]) -> Store:
     await store.extend(ADDITIONS)
     await protect(ctx, store, TABLES)
 
-    def take_back(db: sa.Connection, rewind: Rewind) -> Rewound:
+    def take_back(db: sa.Connection, rewind: Rewind) -> RewindResult:
         if rewind.requests or rewind.kept.keys() - rewind.forks.keys():
             store.save_mark(db, DIVERGED, 0 if rewind.requests else 1)
         return _take_back(db, rewind)
@@ -55,7 +55,7 @@ async def open_identity_store(ctx: Context[Config]) -> Store:
     return store
 
 
-def _take_back(db: sa.Connection, rewind: Rewind) -> Rewound:
+def _take_back(db: sa.Connection, rewind: Rewind) -> RewindResult:
     names = [copy_aside(db, table.name, rewind.tag) for table in (TRANSFERS, CHANGES)]
     for shard in rewind.kept:
         since_ns = rewind.forks[shard].fork_ts_ns if shard in rewind.forks else 0
@@ -66,4 +66,4 @@ def _take_back(db: sa.Connection, rewind: Rewind) -> Rewound:
         "logins, profiles and alerts stay; the former transfers and access changes are in the "
         f"tables {' and '.join(names)} of {db.engine.url}"
     )
-    return Rewound(outcome, {shard: Position(seq) for shard, seq in rewind.kept.items()})
+    return RewindResult(outcome, {shard: Position(seq) for shard, seq in rewind.kept.items()})

@@ -17,11 +17,11 @@ async def run(ctx: Context[Config]) -> None:
     from exchange.api.v1.identity_service_pb2 import DESCRIPTOR
     from exchange.services.identity.accounts.servicer import AccountServicer
     from exchange.services.identity.housekeeping import keep_house, watch_records
-    from exchange.services.identity.kyc.lifecycle import Lifecycle
-    from exchange.services.identity.kyc.screening import Screening
+    from exchange.services.identity.kyc.lifecycle import CustomerLifecycle
+    from exchange.services.identity.kyc.screening import SanctionsScreener
     from exchange.services.identity.kyc.servicer import KycServicer
     from exchange.services.identity.kyc.transfers import monitor_transfers
-    from exchange.services.identity.notices.delivery import Courier
+    from exchange.services.identity.notices.delivery import NoticeSender
     from exchange.services.identity.notices.outbox import Outbox
     from exchange.services.identity.notices.servicer import NoticeServicer
     from exchange.services.identity.parties.servicer import PartyServicer
@@ -37,9 +37,9 @@ async def run(ctx: Context[Config]) -> None:
     ctx.spawn(watch_records(ctx.records))
     await ctx.lease()
     store = await open_identity_store(ctx)
-    screening, apis = Screening(store, ctx.config.match_score), DESCRIPTOR.services_by_name
+    screening, apis = SanctionsScreener(store, ctx.config.match_score), DESCRIPTOR.services_by_name
     outbox, own = Outbox(ctx, store), customer_service_pb2.DESCRIPTOR.services_by_name
-    lifecycle = Lifecycle(ctx, store, outbox)
+    lifecycle = CustomerLifecycle(ctx, store, outbox)
     kyc = KycServicer(ctx, store, screening, outbox, lifecycle)
     support = SupportServicer(ctx, store, outbox, kyc.closure)
     parties = PartyServicer(ctx, store)
@@ -57,7 +57,7 @@ async def run(ctx: Context[Config]) -> None:
     ctx.spawn(screening.keep_screening(kyc.hold_flagged))
     ctx.spawn(kyc.follow_edition())
     ctx.spawn(keep_house(ctx, store))
-    Courier(ctx, store, outbox).start()
+    NoticeSender(ctx, store, outbox).start()
     if ctx.config.mailbox:
         ctx.announce("mail to customers is not sent; read it on the console's Mailbox page")
     ctx.ready()

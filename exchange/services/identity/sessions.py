@@ -20,6 +20,7 @@ from exchange.client import ClientError
 from exchange.client.errors import ignoring
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.store.namespaces import KEYS, SESSIONS
+from exchange.rpc.access.accounts.kyc_status import CLOSED, ERASED
 from exchange.rpc.access.identities import (
     SESSION_PREFIX,
     Credential,
@@ -28,11 +29,10 @@ from exchange.rpc.access.identities import (
     hash_secret,
     invalid_token,
 )
-from exchange.rpc.access.kyc_status import CLOSED, ERASED
 from exchange.rpc.access.permissions import denied
 from exchange.rpc.call import Call
 from exchange.services.identity.config import Config
-from exchange.services.identity.customers.record import Customers
+from exchange.services.identity.customers.record import CustomerDirectory
 from exchange.services.identity.schema import REFRESH_TOKENS as TOKENS
 from exchange.services.identity.throttle import client_address
 from exchange.services.runtime import Context, Principal
@@ -56,7 +56,7 @@ def signed_in_user(ctx: Context[Config], call: Call) -> User:
     raise denied("sign in as a user to do this; an API key is not enough")
 
 
-class Sessions:
+class SignInSessions:
     """Opens, refreshes and ends users' sign-in sessions. Refusals are ClientFaults."""
 
     def __init__(self, ctx: Context[Config], store: Store) -> None:
@@ -67,7 +67,7 @@ class Sessions:
         self, user: str, uid: str, sub_account: str = "", ends: float = 0, created: float = 0
     ) -> Session:
         """Start a session for an authenticated user."""
-        customers = Customers(self._ctx)
+        customers = CustomerDirectory(self._ctx)
         if customer := (found := self._identities.user(user)) and customers.of_user(found):
             with suppress(
                 UnreadableRecord

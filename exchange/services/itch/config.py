@@ -18,7 +18,7 @@ OLD_SESSION = (
 )
 
 
-class Content(msgspec.Struct, frozen=True):
+class SessionContent(msgspec.Struct, frozen=True):
     """The settings that decide which messages an ITCH session carries."""
 
     symbols: tuple[str, ...] = ()
@@ -82,10 +82,10 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         for network in self.allowed_sources:
             ip_network(network, strict=False)
 
-    def content(self) -> Content:
+    def content(self) -> SessionContent:
         """Equal for lines that must send the same messages."""
         symbols, exclude = (
             tuple(sorted({one.strip().upper() for one in names}))
             for names in (self.symbols, self.exclude)
         )
-        return Content(symbols, exclude, self.messages, self.references)
+        return SessionContent(symbols, exclude, self.messages, self.references)

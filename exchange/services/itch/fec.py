@@ -17,7 +17,7 @@ _HEAD = Struct(f">10sQ{GROUP}HB")  # session, first sequence, messages per packe
 PACKETS_KEPT = 4096
 
 
-class Fec:
+class ParityCodec:
     """Forward error correction for the ITCH multicast: it makes and uses parity packets."""
 
     def __init__(self) -> None:

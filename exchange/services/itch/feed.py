@@ -28,7 +28,7 @@ from exchange.model.venue.venue_settings import PAPER_MIC, PERPETUAL_SUFFIX, SPO
 from exchange.model.wire.codec import EventRecord
 from exchange.native.topics import SCAN
 from exchange.protocols.moldudp64 import split_messages
-from exchange.services.itch.config import Content
+from exchange.services.itch.config import SessionContent
 
 CROSSES: dict[int, bytes] = {
     Phase.PRE_OPEN: b"O",
@@ -37,7 +37,7 @@ CROSSES: dict[int, bytes] = {
     Phase.VOLATILITY_AUCTION: b"H",
 }
 _REFERENCE = slice(11, 19)
-_EVERYTHING = Content()
+_EVERYTHING = SessionContent()
 
 
 class Encoding(IntFlag):
@@ -59,7 +59,7 @@ class ItchFeed:
     _CONTROLS = kinds_of(InstrumentChanged, PhaseChanged, Indicative, BreakerTripped)
     _ENCODING = Encoding.OMIT_UNFIT
 
-    def __init__(self, image: MarketImage, content: Content = _EVERYTHING) -> None:
+    def __init__(self, image: MarketImage, content: SessionContent = _EVERYTHING) -> None:
         self.market = PublicMarket(image, with_levels=False, with_accounts=False)
         if self.market.queues is None:
             raise OperatorFault(f"the ITCH feed {NEEDS_NATIVE}")

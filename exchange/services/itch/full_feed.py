@@ -30,7 +30,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.market.matching_rules import IpoChanged
 from exchange.model.notation.nasdaq_limits import FIELD_MAX, PRICE_UNIT
 from exchange.model.wire.codec import split_after_commands
-from exchange.services.itch.config import Content
+from exchange.services.itch.config import SessionContent
 from exchange.services.itch.feed import Encoding, ItchFeed, price_field, stock_of
 
 CROSS_MATCH_BASE = 1 << 62
@@ -61,7 +61,7 @@ class FullFeed(ItchFeed):
     )
     _ENCODING = Encoding.OMIT_UNFIT | Encoding.NO_CROSSES
 
-    def __init__(self, image: MarketImage, content: Content) -> None:
+    def __init__(self, image: MarketImage, content: SessionContent) -> None:
         super().__init__(image, content)
         self._phases: dict[int, int] = {}
         self._phase_counts = Counter[int]()

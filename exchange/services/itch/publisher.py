@@ -15,12 +15,12 @@ from exchange.errors import ClientFault, OperatorFault
 from exchange.feeds.market.public_market import MarketImage, PublicMarket
 from exchange.model.venue.editions import default_of
 from exchange.protocols import soupbintcp as soup
-from exchange.services.itch.config import OLD_SESSION, Config, Content
-from exchange.services.itch.fec import GROUP, Fec
+from exchange.services.itch.config import OLD_SESSION, Config, SessionContent
+from exchange.services.itch.fec import GROUP, ParityCodec
 from exchange.services.itch.feed import ItchFeed
 from exchange.services.itch.full_feed import FullFeed
 from exchange.services.itch.message_log import SCHEMA, MessageLog
-from exchange.services.itch.recovery import Retransmitter, SoupServer, Sources
+from exchange.services.itch.recovery import RecoveryLimiter, Retransmitter, SoupServer
 from exchange.services.itch.suspending_feed import SuspendingFeed
 from exchange.services.runtime import Context, Position
 from exchange.services.runtime.folding.local_cache import LocalCache, open_rewound_cache
@@ -32,7 +32,7 @@ PROBLEMS_SHOWN = 5
 REPLAY_PORT, SNAPSHOT_PORT = 26400, 26401
 
 
-class _Saved(msgspec.Struct, omit_defaults=True):
+class _SessionCheckpoint(msgspec.Struct, omit_defaults=True):
     """The checkpoint of an ITCH session: its name, symbols and image of the market.
 
     Attributes:
@@ -44,10 +44,10 @@ class _Saved(msgspec.Struct, omit_defaults=True):
     symbols: list[str]
     image: MarketImage
     history: int = 0
-    content: Content | None = None
+    content: SessionContent | None = None
 
-    def present_content(self) -> Content:
-        return self.content or Content(tuple(self.symbols))
+    def present_content(self) -> SessionContent:
+        return self.content or SessionContent(tuple(self.symbols))
 
     def feed(self) -> ItchFeed:
         kind = FullFeed if self.present_content().messages == "full" else ItchFeed
@@ -56,16 +56,16 @@ class _Saved(msgspec.Struct, omit_defaults=True):
 
 async def publish(ctx: Context[Config]) -> None:
     """Run the line until cancelled."""
-    cache, found, rewind = await open_rewound_cache(ctx, "feed.sqlite", SCHEMA, _Saved)
+    cache, found, rewind = await open_rewound_cache(ctx, "feed.sqlite", SCHEMA, _SessionCheckpoint)
     saved = await _session(ctx, cache, found, rewind)
     feed = saved.feed()
     messages = MessageLog(cache.db, saved.session, ctx.config.retained_messages)
     if messages.next_sequence == 1:
         messages.append(feed.snapshot())
-    line, market = _Line(ctx, feed, messages), feed.market
+    line, market = _LineSender(ctx, feed, messages), feed.market
     live_from, is_live = (await ctx.client.status()).last_seq, False
 
-    def state() -> _Saved:
+    def state() -> _SessionCheckpoint:
         messages.flush()
         return msgspec.structs.replace(saved, image=market.image())
 
@@ -79,8 +79,8 @@ async def publish(ctx: Context[Config]) -> None:
 
 
 async def _session(
-    ctx: Context[Config], cache: LocalCache, saved: _Saved | None, rewind: Rewind | None
-) -> _Saved:
+    ctx: Context[Config], cache: LocalCache, saved: _SessionCheckpoint | None, rewind: Rewind | None
+) -> _SessionCheckpoint:
     """Lines that start at the same event with the same content arrive at the same session."""
     content = ctx.config.content()
     history = max((fork.first_seq for fork in ctx.home.forks), default=0)
@@ -102,7 +102,7 @@ async def _session(
     if saved and saved.history != history:
         await ctx.notice(f"the log has forked: session {session} replaces {saved.session}")
     await asyncio.to_thread(ctx.notices.remove, OLD_SESSION)
-    return _Saved(session, list(content.symbols), image, history, content)
+    return _SessionCheckpoint(session, list(content.symbols), image, history, content)
 
 
 async def _image_at_fork(ctx: Context[Config], image: MarketImage, first_seq: int) -> MarketImage:
@@ -115,17 +115,17 @@ async def _image_at_fork(ctx: Context[Config], image: MarketImage, first_seq: in
     return market.image()
 
 
-class _Line:
+class _LineSender:
     """The multicast sockets of one ITCH line, which send its packets and their parity."""
 
     def __init__(self, ctx: Context[Config], feed: ItchFeed, messages: MessageLog) -> None:
         self._ctx, self._feed, self._messages = ctx, feed, messages
-        self._fec = Fec() if ctx.config.fec else None
+        self._fec = ParityCodec() if ctx.config.fec else None
         self._noticed: set[int] = set()
 
     async def open(self) -> None:
         ctx, config = self._ctx, self._ctx.config
-        sources = Sources(config.allowed_sources, config.requests_per_s)
+        sources = RecoveryLimiter(config.allowed_sources, config.requests_per_s)
         replay = SoupServer(self._messages, sources, None)
         snapshots = SoupServer(self._messages, sources, self._feed.snapshot)
         first = await self._serve("itch-replay", replay, config.replay_listen, REPLAY_PORT)

@@ -17,8 +17,8 @@ from typing import NamedTuple
 from exchange.config.address import is_loopback
 from exchange.errors import OperatorFault
 from exchange.protocols import soupbintcp as soup
-from exchange.protocols.moldudp64 import HEADER, Arbiter, Packet
-from exchange.services.itch.fec import Fec
+from exchange.protocols.moldudp64 import HEADER, LineArbiter, MoldPacket
+from exchange.services.itch.fec import ParityCodec
 from exchange.services.itch.recovery import END_OF_SNAPSHOT
 
 GRACE_S = 0.002
@@ -92,8 +92,8 @@ class Receiver:
         self.session = ""
         self.counts: Counter[str] = Counter()
         self._lines, self._interface, self._tls = lines, interface, tls
-        self._arbiter = Arbiter(start)
-        self._fec = Fec() if any(line.fec for line in lines) else None
+        self._arbiter = LineArbiter(start)
+        self._fec = ParityCodec() if any(line.fec for line in lines) else None
         self._arrived = asyncio.Event()
 
     @property
@@ -122,7 +122,7 @@ class Receiver:
                 await self._download(0)
             else:
                 *snapshot, end = await self._download(None)
-                self._arbiter = Arbiter(int(end[1:]))
+                self._arbiter = LineArbiter(int(end[1:]))
                 yield snapshot
             while True:
                 if ready := self._arbiter.take():
@@ -144,7 +144,7 @@ class Receiver:
 
     def on_packet(self, data: bytes) -> None:
         """Take a data packet or a heartbeat. Raises ValueError for anything else."""
-        packet = Packet.decode(data)
+        packet = MoldPacket.decode(data)
         if packet.session != self.session.encode():
             self.counts["other_session"] += 1
             return
@@ -205,9 +205,9 @@ class Receiver:
     async def _session(self, address: str, count: int | None) -> list[bytes]:
         async with asyncio.timeout(soup.SILENCE_S):
             reader, writer = await asyncio.open_connection(*_address(address), ssl=self._tls)
-        framer, found, why = soup.Framer(), [], "the connection was closed"
+        framer, found, why = soup.SoupFramer(), [], "the connection was closed"
         with closing(writer):
-            writer.write(soup.Login(session=self.session, sequence=self.next_sequence).encode())
+            writer.write(soup.SoupLogin(session=self.session, sequence=self.next_sequence).encode())
             while data := await _read(reader):
                 writer.write(soup.packet(soup.CLIENT_HEARTBEAT))
                 for kind, payload in framer.feed(data):

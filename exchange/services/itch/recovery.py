@@ -29,7 +29,7 @@ MESSAGES_AT_ONCE = 2000
 END_OF_SNAPSHOT = b"G"
 
 
-class Sources:
+class RecoveryLimiter:
     """The allow list and rate limit for requests to recover ITCH messages."""
 
     def __init__(self, allowed: Sequence[str], per_second: int) -> None:
@@ -55,7 +55,7 @@ class Retransmitter(asyncio.DatagramProtocol):
     """Answers MoldUDP64 requests. Refused ones get no reply, as their source may be forged."""
 
     def __init__(
-        self, messages: MessageLog, sources: Sources, count: Callable[[str], None]
+        self, messages: MessageLog, sources: RecoveryLimiter, count: Callable[[str], None]
     ) -> None:
         self._messages, self._sources, self._count = messages, sources, count
 
@@ -78,7 +78,7 @@ class SoupServer:
     """A SoupBinTCP server for ITCH recovery: snapshots, or else replay that continues live."""
 
     def __init__(
-        self, messages: MessageLog, sources: Sources, snapshot: Callable[[], bytes] | None
+        self, messages: MessageLog, sources: RecoveryLimiter, snapshot: Callable[[], bytes] | None
     ) -> None:
         self._messages, self._sources, self._snapshot = messages, sources, snapshot
         self._connections = 0
@@ -119,7 +119,7 @@ class SoupServer:
                 async with asyncio.timeout(soup.HEARTBEAT_S / 4):
                     data = await reader.read(4096)
             for login in session.receive(data, monotonic()):
-                if not isinstance(login, soup.Login):
+                if not isinstance(login, soup.SoupLogin):
                     raise soup.SoupError("this feed takes no messages")
                 if sequence := self._answer(login, session, writer):
                     sender = tasks.create_task(self._send(sequence, session, writer))
@@ -127,7 +127,7 @@ class SoupServer:
             cancel_until_done(sender)
 
     def _answer(
-        self, login: soup.Login, session: soup.ServerSession, writer: asyncio.StreamWriter
+        self, login: soup.SoupLogin, session: soup.ServerSession, writer: asyncio.StreamWriter
     ) -> int:
         kept = self._messages
         sequence = 1 if self._snapshot else login.sequence or kept.next_sequence

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from exchange.feeds.market.order_queues import Action, BookChange, unpack_changes
+from exchange.feeds.market.order_queues import BookAction, BookChange, unpack_changes
 from exchange.feeds.market.public_market import MarketImage
 from exchange.model.batches.batch import EventBatch
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.nasdaq_limits import FIELD_MAX, PRICE_UNIT, limits_refusal
 from exchange.model.wire.codec import EventRecord
 from exchange.native.topics import SCAN
-from exchange.services.itch.config import Content
+from exchange.services.itch.config import SessionContent
 from exchange.services.itch.feed import Encoding, ItchFeed, stock_of
 
 
@@ -27,7 +27,7 @@ class SuspendingFeed(ItchFeed):
 
     _ENCODING = Encoding(0)
 
-    def __init__(self, image: MarketImage, content: Content) -> None:
+    def __init__(self, image: MarketImage, content: SessionContent) -> None:
         self._suspended: dict[int, Instrument] = {}
         super().__init__(image, content)
 
@@ -63,7 +63,7 @@ class SuspendingFeed(ItchFeed):
         self._suspended[number] = self.listed[number]
         own = [one for one in unpack_changes(unsent) if one.instrument_id == number]
         held = {one.reference for one in (*own, *unpack_changes(self._queues.displayed(number)))}
-        held -= {0, *(one.reference for one in own if one.action == Action.ADD)}
+        held -= {0, *(one.reference for one in own if one.action == BookAction.ADD)}
         return self._withdraw(number, held)
 
     def _relist(self, changed: dict[int, Instrument]) -> list[bytes]:

@@ -17,27 +17,29 @@ from exchange.services.runtime import Context, Position
 KEY = "destination"
 
 
-class Destination(msgspec.Struct, frozen=True):
+class KafkaDestination(msgspec.Struct, frozen=True):
     """The Kafka brokers and topic prefix that the sink's stored position applies to."""
 
     prefix: str
     brokers: tuple[str, ...]
 
     @classmethod
-    def of(cls, prefix: str, brokers: str) -> Destination:
+    def of(cls, prefix: str, brokers: str) -> KafkaDestination:
         """From the settings."""
         return cls(prefix, tuple(sorted({one.strip().lower() for one in brokers.split(",")})))
 
-    def matches(self, other: Destination | None) -> bool:
+    def matches(self, other: KafkaDestination | None) -> bool:
         """Copies need not list all of a cluster's brokers."""
         return bool(other and other.prefix == self.prefix and {*other.brokers} & {*self.brokers})
 
 
-async def starting_position(ctx: Context[Any], to: Destination, *, latest: bool) -> Position:
+async def starting_position(ctx: Context[Any], to: KafkaDestination, *, latest: bool) -> Position:
     """The last event that needs no sending. It is shared before this returns; hold the lease."""
     position, _ = ctx.load_checkpoint()
     shared = ctx.records.decoded_or(CONSUMERS, ctx.name, int, 0)
-    is_same = to.matches(ctx.records.decoded_or(NAMESPACE, KEY, Destination, Destination("", ())))
+    is_same = to.matches(
+        ctx.records.decoded_or(NAMESPACE, KEY, KafkaDestination, KafkaDestination("", ()))
+    )
     if ctx.has_checkpoint:
         # At the first event it is a rebuild, or the checkpoint could not be read.
         if is_same and shared and 0 < position.seq < shared:

@@ -14,7 +14,7 @@ from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.files.text import read_secret
 from exchange.model.units import NS_PER_MS
 from exchange.redaction import conceal
-from exchange.services.kafka.checkpoint import Destination, starting_position
+from exchange.services.kafka.checkpoint import KafkaDestination, starting_position
 from exchange.services.kafka.records import FORK_HEADER, TOPICS, fork_record
 from exchange.services.runtime import Context, Page, Service
 
@@ -57,7 +57,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     properties: dict[str, str | int | bool] = {}
 
 
-class Sink:
+class KafkaSink:
     """The Kafka producer that publishes the events, and reports trouble as an alarm."""
 
     def __init__(self, ctx: Context[Config]) -> None:
@@ -142,10 +142,10 @@ def _require_terms(directory: Directory, seq: int) -> None:
 
 async def run(ctx: Context[Config]) -> None:
     """Deliver events until cancelled."""
-    sink = Sink(ctx)
+    sink = KafkaSink(ctx)
     ctx.ready()
     await ctx.lease()
-    to = Destination.of(ctx.config.prefix, ctx.config.brokers)
+    to = KafkaDestination.of(ctx.config.prefix, ctx.config.brokers)
     position = await starting_position(ctx, to, latest=ctx.config.start == "latest")
     await ctx.save_checkpoint(position)
     # From the first event, a directory of its own also has the changes that left no record.

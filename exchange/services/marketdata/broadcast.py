@@ -12,7 +12,7 @@ from collections.abc import AsyncGenerator, Callable, Hashable, Iterable, Iterat
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from exchange.feeds.readers.cadence import Cadence
+from exchange.feeds.readers.cadence import PublishThrottle
 from exchange.feeds.readers.subscription import EVERY
 from exchange.rpc.market_data.live_reader import HEARTBEAT_S
 
@@ -27,7 +27,7 @@ below the newest event is followed by another question at once."""
 class Broadcast:
     """Fans market data updates out to streams without queues. Event loop thread only."""
 
-    def __init__(self, cadence: Cadence, last_seq: Callable[[], int]) -> None:
+    def __init__(self, cadence: PublishThrottle, last_seq: Callable[[], int]) -> None:
         self._cadence = cadence
         self._last_seq = last_seq
         self._readers: defaultdict[tuple[str, int], set[asyncio.Event]] = defaultdict(set)

@@ -14,7 +14,7 @@ from exchange.api.v1 import market_product_service_pb2 as pb
 from exchange.client import ClientError
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.market.adjustments import watch_adjustments
-from exchange.feeds.market.indices import Index
+from exchange.feeds.market.indices import IndexDefinition
 from exchange.model.enums import BreakerScope, InstrumentStatus
 from exchange.model.market.instrument import NAME_PATTERN, Account
 from exchange.model.notation.price_scale import PriceScale
@@ -24,7 +24,7 @@ from exchange.model.venue.findings import some_of
 from exchange.rpc.call import Call
 from exchange.rpc.translate.named import named_instrument
 from exchange.services.marketdata import messages
-from exchange.services.marketdata.products import Products
+from exchange.services.marketdata.products import MarketProducts
 from exchange.services.marketdata.quality import QualityConfig
 from exchange.services.marketdata.servicer import ProductServicer, positive_decimal
 from exchange.services.runtime import Context
@@ -38,10 +38,10 @@ PUBLISH_S = 1.0
 class LiveServicer(ProductServicer):
     """The gRPC servicer for quotes, candles and indices on the live event stream."""
 
-    def __init__(self, ctx: Context[Any], market: Products, quality: QualityConfig) -> None:
+    def __init__(self, ctx: Context[Any], market: MarketProducts, quality: QualityConfig) -> None:
         super().__init__(market, quality, lambda: max(time.time_ns(), market.ts_ns))
         self._ctx = ctx
-        ctx.records.watch(NAMESPACE, Index)
+        ctx.records.watch(NAMESPACE, IndexDefinition)
         watch_adjustments(ctx.records)
         self._moved = asyncio.Event()
         self._heard_ns = time.monotonic_ns()
@@ -113,7 +113,7 @@ class LiveServicer(ProductServicer):
         shares = self._shares(request, weighted=weighted)
         if moved := self._moved_away(shares.keys() - (former.shares if former else ())):
             raise invalid("constituents", f"{moved} left this shard; an index needs all on one")
-        index = Index(market.seq, shares, Decimal(1), weighted, request.drives_breaker)
+        index = IndexDefinition(market.seq, shares, Decimal(1), weighted, request.drives_breaker)
         index = index.rebased(market.mark, value)
         await self._write(self._ctx.client.put_record(NAMESPACE, name, msgspec.json.encode(index)))
         return pb.DefineIndexResponse(index=messages.index(market, name, index))
@@ -201,7 +201,7 @@ class LiveServicer(ProductServicer):
         ctx, market = self._ctx, self._market
         index = market.state.indices.get(name)
         # The last readable definition still drives its breaker.
-        stored = ctx.records.decoded_or(NAMESPACE, name, Index, index)
+        stored = ctx.records.decoded_or(NAMESPACE, name, IndexDefinition, index)
         if index is None or stored is None:
             return
         if index.seq > stored.seq:

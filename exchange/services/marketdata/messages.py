@@ -9,10 +9,10 @@ from itertools import groupby, islice
 from exchange.api.v1 import market_product_service_pb2 as pb
 from exchange.errors import ClientFault
 from exchange.feeds.market.candles import SECOND, Bar
-from exchange.feeds.market.indices import Index
+from exchange.feeds.market.indices import IndexDefinition
 from exchange.feeds.market.order_queues import (
     NEEDS_NATIVE,
-    Action,
+    BookAction,
     BookChange,
     OrderQueues,
     unpack_changes,
@@ -22,12 +22,12 @@ from exchange.model.enums import Side
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import trimmed_text
 from exchange.rpc.translate.api_enum import api_enum
-from exchange.services.marketdata.products import Products
+from exchange.services.marketdata.products import MarketProducts
 
 ORDERS_MAX = 10_000
 
 
-def quote(market: Products, instrument: Instrument) -> pb.Quote:
+def quote(market: MarketProducts, instrument: Instrument) -> pb.Quote:
     """The level 1 quote."""
     ticker = market.tickers[instrument.instrument_id]
     found = pb.Quote(symbol=instrument.symbol, ts_ns=ticker.ts_ns, seq=ticker.seq)
@@ -55,7 +55,9 @@ def candle(bar: Bar) -> pb.Candle:
     )
 
 
-def statistics(market: Products, instrument: Instrument, since_ns: int) -> pb.MarketStatistics:
+def statistics(
+    market: MarketProducts, instrument: Instrument, since_ns: int
+) -> pb.MarketStatistics:
     """Statistics of the trading day, and from the second that holds `since_ns`.
 
     The last price is adjusted for corporate actions exactly as the high and the low are. So is the
@@ -106,7 +108,7 @@ def _positioned(orders: Iterable[BookChange], depth: int) -> Iterator[pb.BookOrd
 def order_update(change: BookChange) -> pb.BookOrderUpdate:
     """A change of a displayed order."""
     return pb.BookOrderUpdate(
-        action=api_enum(Action.EXECUTE if change.trade_id else change.action),
+        action=api_enum(BookAction.EXECUTE if change.trade_id else change.action),
         reference=change.reference,
         side=api_enum(change.side),
         price=change.price,
@@ -117,7 +119,9 @@ def order_update(change: BookChange) -> pb.BookOrderUpdate:
     )
 
 
-def index(market: Products, name: str, definition: Index, *, brief: bool = False) -> pb.MarketIndex:
+def index(
+    market: MarketProducts, name: str, definition: IndexDefinition, *, brief: bool = False
+) -> pb.MarketIndex:
     """An index at current prices, to six decimals; `brief` leaves out the constituents."""
     found = pb.MarketIndex(
         name=name,

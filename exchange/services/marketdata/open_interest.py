@@ -11,7 +11,7 @@ from exchange.client import ClientError
 from exchange.model.enums import InstrumentStatus
 from exchange.model.units import NS_PER_S
 from exchange.rpc.translate.field_checks import LISTED_MAX
-from exchange.services.marketdata.products import Products
+from exchange.services.marketdata.products import MarketProducts
 from exchange.services.runtime import Context
 
 PAUSE_S, RETRY_S = 0.25, 5.0
@@ -20,7 +20,7 @@ LATE_NS = 10 * NS_PER_S
 
 
 async def sample(
-    ctx: Context[Any], market: Products, catch_up: Callable[[], Awaitable[None]]
+    ctx: Context[Any], market: MarketProducts, catch_up: Callable[[], Awaitable[None]]
 ) -> None:
     """Run until cancelled. `catch_up` waits for the newest events."""
     sampled = market.tape.open_interest_seqs()
@@ -51,7 +51,7 @@ async def sample(
                 await woken.wait()
 
 
-def _record(market: Products, number: int, before: int, seq: int, value: str) -> None:
+def _record(market: MarketProducts, number: int, before: int, seq: int, value: str) -> None:
     """This sample has at least the trades up to `seq`, and the last one those up to `before`."""
     tape = market.tape
     first = [one.ts_ns for one in tape.prints(number, before, 1)]

@@ -13,11 +13,11 @@ import msgspec
 from exchange.engine.port import Engine, InstrumentView
 from exchange.feeds.market import indices
 from exchange.feeds.market.adjustments import Adjustment, adjustments_in
-from exchange.feeds.market.indices import Index
+from exchange.feeds.market.indices import IndexDefinition
 from exchange.feeds.market.order_queues import BookChange, unpack_changes
 from exchange.feeds.market.public_market import MarketImage, PublicMarket
-from exchange.feeds.readers.cadence import Cadence
-from exchange.feeds.readers.read_scheduler import Turns
+from exchange.feeds.readers.cadence import PublishThrottle
+from exchange.feeds.readers.read_scheduler import ReadScheduler
 from exchange.feeds.refdata.records import read_record
 from exchange.model.batches.batch import EventBatch, having, raws_of, runs_of
 from exchange.model.batches.event_columns import rows
@@ -100,7 +100,7 @@ class ProductState(msgspec.Struct):
     day_start_ns: int = 0
     pruned_ns: int = 0
     tickers: dict[int, Ticker] = {}
-    indices: dict[str, Index] = {}
+    indices: dict[str, IndexDefinition] = {}
     gap_seq: int = 0
 
     @classmethod
@@ -116,22 +116,22 @@ class ProductState(msgspec.Struct):
 
     def define(self, record: StoredRecord) -> list[int]:
         """Take an index definition unless it is outdated; returns its constituents."""
-        if not (index := read_record(INDICES, record.key, record.value, Index)):
+        if not (index := read_record(INDICES, record.key, record.value, IndexDefinition)):
             return []
         if index.seq >= self.indices.get(record.key, index).seq:
             self.indices[record.key] = index
         return list(index.shares)
 
 
-class Products(PublicMarket):
+class MarketProducts(PublicMarket):
     """The public market with its derived market data: tickers, tape, candles and indices."""
 
     def __init__(self, state: ProductState, tape: Tape, *, with_accounts: bool = True) -> None:
-        super().__init__(state.image, Cadence(SHARE), with_accounts=with_accounts)
+        super().__init__(state.image, PublishThrottle(SHARE), with_accounts=with_accounts)
         self.state, self.tape = state, tape
         state.image = MarketImage()
         self.tickers = defaultdict(Ticker, state.tickers)
-        self.cadence, self.turns = Cadence(SHARE), Turns()
+        self.cadence, self.read_scheduler = PublishThrottle(SHARE), ReadScheduler()
         self.broadcast = Broadcast(self.cadence, lambda: self.seq)
         self.amendments: deque[Print] = deque(maxlen=AMENDMENTS_KEPT)
         self.order_updates: dict[int, deque[BookChange]] = {}
@@ -152,7 +152,7 @@ class Products(PublicMarket):
 
     def fold(self, batches: Sequence[EventBatch]) -> None:
         """Take the next batches and wake the streams that they concern."""
-        self.turns.give_way()
+        self.read_scheduler.give_way()
         for is_rare, run in runs_of(batches, _RARE):
             if is_rare:
                 for batch in run:

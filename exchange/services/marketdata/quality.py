@@ -14,13 +14,13 @@ from exchange.feeds.market.candles import HOUR, MINUTE, SECOND, merged, period_o
 from exchange.model.enums import Phase
 from exchange.model.market.instrument import Instrument
 from exchange.model.units import CASH_SCALE, TIMESTAMP_MAX_NS
-from exchange.services.marketdata.products import Products
+from exchange.services.marketdata.products import MarketProducts
 
 BP = 10_000
 _Positive = Annotated[float, msgspec.Meta(gt=0, le=1e18)]
 
 
-class Thresholds(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class QualityThresholds(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Limits on spread, depth and imbalance whose breach raises a market quality alarm.
 
     They apply in continuous trading. None is set by default.
@@ -73,14 +73,14 @@ class QualityConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     window: str = "5m"
     depth_bp: _Positive = 100
     impact_notional: _Positive = 10_000
-    thresholds: dict[str, Thresholds] = {}
+    thresholds: dict[str, QualityThresholds] = {}
 
     def __post_init__(self) -> None:
         period_of(self.window)
 
 
 def measure(
-    market: Products,
+    market: MarketProducts,
     instrument: Instrument,
     config: QualityConfig,
     now_ns: int,
@@ -104,7 +104,7 @@ def measure(
 
 
 def _of_book(
-    market: Products, instrument: Instrument, config: QualityConfig, qty: Decimal | None
+    market: MarketProducts, instrument: Instrument, config: QualityConfig, qty: Decimal | None
 ) -> dict[str, float]:
     bids, asks = (
         [(level.price - instrument.price_offset, level.qty) for level in side]

@@ -14,14 +14,14 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.units import NS_PER_S
 from exchange.rpc.access.access_log import AccessLog
 from exchange.rpc.access.auth import OpenAuthenticator
-from exchange.rpc.access.callers import Callers
+from exchange.rpc.access.call_limits.callers import CallLimiter
 from exchange.rpc.dispatch import Dispatcher
 from exchange.rpc.metrics import CallMetrics
 from exchange.rpc.server_options import LAST_WORDS_S, server_options
 from exchange.rpc.shutdown import Shutdown
 from exchange.rpc.steady_server import build_server
-from exchange.services.marketdata.node_api import node_api
-from exchange.services.marketdata.products import Products, ProductState
+from exchange.services.marketdata.products import MarketProducts, ProductState
+from exchange.services.marketdata.public_servicers import node_api
 from exchange.services.marketdata.quality import QualityConfig
 from exchange.services.marketdata.servicer import DESCRIPTOR, ProductServicer
 from exchange.services.marketdata.tape import SCHEMA, Tape
@@ -30,20 +30,20 @@ from exchange.services.runtime.folding.local_cache import LocalCache
 POLL_S = 0.05
 
 
-class Replay:
+class MarketReplay:
     """Plays a past period of market data to the clients of a loopback server."""
 
     def __init__(self, image: MarketImage) -> None:
         self._cache = LocalCache("", SCHEMA)  # a temporary file
         state = ProductState(image, first_seq=image.seq + 1, day_start_ns=image.ts_ns)
-        self.market = market = Products(state, Tape(self._cache.db))
+        self.market = market = MarketProducts(state, Tape(self._cache.db))
         config, self._shutdown = NodeConfig(data_dir=""), Shutdown()
         self._server, limits = build_server(server_options(config), []), config.limits
         dispatcher = Dispatcher(
             OpenAuthenticator(),
             CallMetrics(CollectorRegistry()),
             self._shutdown,
-            Callers(calls_max=limits.calls, caller_calls_max=limits.caller_calls),
+            CallLimiter(calls_max=limits.calls, caller_calls_max=limits.caller_calls),
             access_log=AccessLog(),
             fail=lambda _: self._shutdown.begin(),
             deadline_s_max=limits.deadline_s_max,

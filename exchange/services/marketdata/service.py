@@ -15,9 +15,9 @@ from exchange.feeds.market.candles import DAY
 from exchange.model.versions.rules_version import RULES_11
 from exchange.services.marketdata import open_interest
 from exchange.services.marketdata.live import LiveServicer
-from exchange.services.marketdata.node_api import node_api
 from exchange.services.marketdata.own_symbols import own_symbols_only
-from exchange.services.marketdata.products import Products, ProductState
+from exchange.services.marketdata.products import MarketProducts, ProductState
+from exchange.services.marketdata.public_servicers import node_api
 from exchange.services.marketdata.quality import QualityConfig, measure
 from exchange.services.marketdata.servicer import DESCRIPTOR
 from exchange.services.marketdata.tape import SCHEMA, Tape
@@ -55,7 +55,9 @@ async def run(ctx: Context[Config]) -> None:
         del engine
     ctx.alarm("gap", ctx.rewinds.gap_alarm(ctx.home, state.gap_seq))
     # Releases before rules version 11 look for the accounts in the checkpoint.
-    market = Products(state, Tape(cache.db), with_accounts=ctx.directory.rules_version < RULES_11)
+    market = MarketProducts(
+        state, Tape(cache.db), with_accounts=ctx.directory.rules_version < RULES_11
+    )
     servicer = LiveServicer(ctx, market, ctx.config.quality)
     ctx.spawn(_serve(ctx, market, servicer))
     with closing(market):
@@ -64,7 +66,7 @@ async def run(ctx: Context[Config]) -> None:
             servicer.on_page()
 
 
-async def _serve(ctx: Context[Config], market: Products, servicer: LiveServicer) -> None:
+async def _serve(ctx: Context[Config], market: MarketProducts, servicer: LiveServicer) -> None:
     await servicer.catch_up()
     apis = (
         (DESCRIPTOR, servicer),
@@ -80,12 +82,12 @@ async def _serve(ctx: Context[Config], market: Products, servicer: LiveServicer)
         await asyncio.sleep(PRUNE_S)
         before_ns = market.ts_ns - ctx.config.tape_days * DAY
         for number in list(market.tickers):
-            async with market.turns.slice():
+            async with market.read_scheduler.slice():
                 if dropped := market.tape.prune(number, before_ns):
                     state.first_seq, state.pruned_ns = max(state.first_seq, dropped + 1), before_ns
 
 
-async def _watch_quality(ctx: Context[Config], market: Products) -> None:
+async def _watch_quality(ctx: Context[Config], market: MarketProducts) -> None:
     gauge = Gauge(
         "lockstep_market_quality",
         "Liquidity measures.",
@@ -94,7 +96,7 @@ async def _watch_quality(ctx: Context[Config], market: Products) -> None:
     )
     while True:
         listed, config = market.directory.instruments(), ctx.config.quality
-        found = await market.turns.read(
+        found = await market.read_scheduler.read(
             measure(market, one, config, time.time_ns()) for one in listed
         )
         gauge.clear()

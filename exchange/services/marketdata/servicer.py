@@ -26,7 +26,7 @@ from exchange.rpc.translate.named import named_instrument
 from exchange.schedule.moments import show_moment
 from exchange.services.marketdata import messages
 from exchange.services.marketdata.broadcast import NOTHING_SEEN
-from exchange.services.marketdata.products import ORDER_UPDATES_KEPT, Products
+from exchange.services.marketdata.products import ORDER_UPDATES_KEPT, MarketProducts
 from exchange.services.marketdata.quality import QualityConfig, measure
 from exchange.services.marketdata.tape import series
 
@@ -44,9 +44,11 @@ class ProductServicer:
     It answers from a folded market, at the time that `now_ns` gives.
     """
 
-    def __init__(self, market: Products, quality: QualityConfig, now_ns: Callable[[], int]) -> None:
+    def __init__(
+        self, market: MarketProducts, quality: QualityConfig, now_ns: Callable[[], int]
+    ) -> None:
         self._market, self._quality, self._now_ns = market, quality, now_ns
-        self._stream, self._read = market.broadcast.stream, market.turns.read
+        self._stream, self._read = market.broadcast.stream, market.read_scheduler.read
 
     async def catch_up(self) -> None:
         """Wait for the newest events; a replay has none to wait for."""
@@ -180,7 +182,7 @@ class ProductServicer:
         start = self._now_ns() - (at_most(request.days, CURVE_DAYS_MAX, "days") or CURVE_DAYS) * DAY
         volumes = [0] * (DAY // interval)
         bars = self._market.tape.candles(number, interval, start, TIMESTAMP_MAX_NS, adjust=True)
-        async for page in self._market.turns.pages(bars):
+        async for page in self._market.read_scheduler.pages(bars):
             for bar in page:
                 volumes[bar.start_ns % DAY // interval] += bar.volume
         return pb.GetVolumeCurveResponse(seq=self._market.seq, volumes=map(str, volumes))

@@ -31,11 +31,17 @@ from exchange.model.store.namespaces import (
     STALE,
     TAKING_BACK,
 )
-from exchange.model.store.shards import MIRROR, ROWS_MAX, STALE_KEY, Control, Progress
+from exchange.model.store.shards import (
+    MIRROR,
+    ROWS_MAX,
+    STALE_KEY,
+    MarketWideControl,
+    MirrorProgress,
+)
 from exchange.model.venue.editions import EDITIONS, edition_under
 from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import RULES_10
-from exchange.services.mirror.revocations import Revocations
+from exchange.services.mirror.revocations import HomeRevocations
 from exchange.services.mirror.trips import new_trips
 
 ROUND_S = 0.5
@@ -54,7 +60,7 @@ Alarm = Callable[[str, str], None]
 async def run_mirror(client: AsyncClient, alarm: Alarm) -> None:
     """Run until cancelled. `client` may point at any shard."""
     directory, followed = client.shard_directory, set[str]()
-    controls = Controls(client, alarm)
+    controls = ControlReplayer(client, alarm)
     async with TaskGroup() as group:
         while True:
             try:
@@ -68,7 +74,7 @@ async def run_mirror(client: AsyncClient, alarm: Alarm) -> None:
                 followed.add(name)
                 group.create_task(controls.follow(name))
                 if name != directory.home:
-                    group.create_task(Copier(client, name, alarm, controls).run())
+                    group.create_task(SharedStateCopier(client, name, alarm, controls).run())
             await asyncio.sleep(ROUND_S)
 
 
@@ -108,18 +114,18 @@ class _Refusals:
             raise self.first
 
 
-class Copier:
+class SharedStateCopier:
     """Copies members, limits, keys and other shared state from the home shard to one other."""
 
     def __init__(
-        self, client: AsyncClient, name: str, alarm: Alarm, controls: Controls | None = None
+        self, client: AsyncClient, name: str, alarm: Alarm, controls: ControlReplayer | None = None
     ) -> None:
         self._client, self._name, self._alarm = client, name, alarm
-        self._controls = controls or Controls(client, alarm)
-        self._reported: Progress | None = None
+        self._controls = controls or ControlReplayer(client, alarm)
+        self._reported: MirrorProgress | None = None
         self._epochs = 0, 0
         self._lacks_space = False
-        self._revocations = Revocations()
+        self._revocations = HomeRevocations()
         self._stale: Record | None = None
         self._outdated_rules = 0
         """The shard's rules version, while that keeps it from the venue's edition."""
@@ -141,13 +147,13 @@ class Copier:
                 self._lacks_space = error.reason == DISK_NEARLY_FULL
                 self._alarm(self._name, f"shard {self._name} is not updated: {error.message}")
                 with suppress(ClientError):  # the home shard is down, and the alarm says so
-                    await self._report(Progress(0, error.message[:300]))
+                    await self._report(MirrorProgress(0, error.message[:300]))
                 await asyncio.sleep(ROUND_S)
 
     async def _follow(self, seq: int) -> None:
         while True:
             await self._end_wait()
-            await self._report(Progress(seq))
+            await self._report(MirrorProgress(seq))
             self._alarm(self._name, "")
             request = pb.ReadSharedStateRequest(after_seq=seq)
             changes = await self._home.api(ShardServiceStub).ReadSharedState(request)
@@ -159,7 +165,7 @@ class Copier:
                 return
             if self._outdated_rules and await self._shard.rules_version() != self._outdated_rules:
                 return
-            if await Revocations.read(self._home) != self._revocations:
+            if await HomeRevocations.read(self._home) != self._revocations:
                 return
             await self._fit_edition(state.records)
             await self._send_records("records", filter(self._revocations.may_copy, state.records))
@@ -174,13 +180,13 @@ class Copier:
         epoch = await self._send()  # it may be down, or another cluster
         self._stale = await shard.get_record(STALE, STALE_KEY)
         if self._reported and self._reported.problem and not self._lacks_space:
-            await self._report(Progress())
+            await self._report(MirrorProgress())
         status = await home.shard_status()
         seq, self._epochs = status.shared_seq, (status.header.epoch, epoch)
         if not self._lacks_space:  # a report in every round would use up the reserve
             self._reported = None
         self._outdated_rules = 0
-        revocations = self._revocations = await Revocations.read(home)
+        revocations = self._revocations = await HomeRevocations.read(home)
         for namespace in SHARED_NAMESPACES:  # revocations first
             there = {row.key: row for row in await shard.list_records(namespace)}
             rows = await home.list_records(namespace)
@@ -293,7 +299,7 @@ class Copier:
         for row in _differing(wanted, there, "member", "account", "currency"):
             await _if_owner_is_copied(self._shard.set_runaway_limits(row))
 
-    async def _report(self, progress: Progress) -> None:
+    async def _report(self, progress: MirrorProgress) -> None:
         if progress != self._reported:
             self._reported = None
             await self._home.put_record(COPIED, self._name, msgspec.json.encode(progress))
@@ -374,12 +380,12 @@ def _differing(wanted: Sequence[Any], there: Sequence[Any], *keys: str) -> list[
     return rows + [blank for row, blank in blanks if row != blank]
 
 
-class Controls:
+class ControlReplayer:
     """Replays the newest market-wide halt and kill switch commands on shards that missed them."""
 
     def __init__(self, client: AsyncClient, alarm: Alarm) -> None:
         self._client, self._alarm = client, alarm
-        self._newest: dict[str, tuple[Control, Record]] = {}
+        self._newest: dict[str, tuple[MarketWideControl, Record]] = {}
 
     async def follow(self, name: str) -> None:
         """Read one shard's controls and bring it the others', until cancelled."""
@@ -398,14 +404,14 @@ class Controls:
             self._alarm(f"controls {name}", "")
         return True
 
-    def _note(self, control: Control, record: Record) -> None:
+    def _note(self, control: MarketWideControl, record: Record) -> None:
         if record.key not in self._newest or self._newest[record.key][0].ts_ns < control.ts_ns:
             self._newest[record.key] = control, record
 
     async def _round(self, name: str, shard: AsyncClient) -> None:
-        there: dict[str, Control] = {}
+        there: dict[str, MarketWideControl] = {}
         for record in await shard.list_records(CONTROLS):
-            there[record.key] = decode_record(CONTROLS, record.key, record.value, Control)
+            there[record.key] = decode_record(CONTROLS, record.key, record.value, MarketWideControl)
             self._note(there[record.key], record)
         for key, trip in (await new_trips(name, shard, there)).items():
             self._note(trip, Record(namespace=CONTROLS, key=key, value=msgspec.json.encode(trip)))

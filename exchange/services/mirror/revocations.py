@@ -21,6 +21,7 @@ from exchange.model.store.namespaces import (
     USERS,
 )
 from exchange.model.venue.venue_settings import EDITION
+from exchange.rpc.access.accounts.kyc_status import BLOCKING, KycRecord
 from exchange.rpc.access.identities import (
     REPEATED,
     Credential,
@@ -29,10 +30,9 @@ from exchange.rpc.access.identities import (
     newest_fork_among,
     waiting_key,
 )
-from exchange.rpc.access.kyc_status import BLOCKING, Gate
 
 
-class Revocations(NamedTuple):
+class HomeRevocations(NamedTuple):
     """The home shard's progress in repeating revocations that a fork lost.
 
     It limits what the mirror copies.
@@ -87,6 +87,6 @@ def _gives_access(row: Record) -> bool:
             return not decode_record(*stored, Credential).revoked
         if row.namespace == USERS:
             return not decode_record(*stored, User).disabled
-        return row.namespace == GATES and decode_record(*stored, Gate).status not in BLOCKING
+        return row.namespace == GATES and decode_record(*stored, KycRecord).status not in BLOCKING
     except UnreadableRecord:
         return False  # a shard refuses what depends on it

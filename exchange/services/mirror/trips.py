@@ -9,7 +9,7 @@ from exchange.api.v1.admin_service_pb2 import EngageKillSwitchRequest
 from exchange.client import AsyncClient
 from exchange.model.market.runaway import RUNAWAY_OPERATOR
 from exchange.model.store.namespaces import POLICIES
-from exchange.model.store.shards import Control, kill_key
+from exchange.model.store.shards import MarketWideControl, kill_key
 from exchange.model.venue.editions import DIVIDING_EDITIONS
 from exchange.model.venue.venue_settings import EDITION
 
@@ -17,13 +17,13 @@ _ENGAGE, _ELSEWHERE = "EngageKillSwitch", " on shard "
 
 
 async def new_trips(
-    name: str, shard: AsyncClient, recorded: Mapping[str, Control]
-) -> dict[str, Control]:
+    name: str, shard: AsyncClient, recorded: Mapping[str, MarketWideControl]
+) -> dict[str, MarketWideControl]:
     """The trips that are not among a shard's controls, which the caller must have read first.
 
     Each has the time of the trip, so an operator's release wins however late the trip is spread.
     """
-    edition, found = await shard.get_record(POLICIES, EDITION), dict[str, Control]()
+    edition, found = await shard.get_record(POLICIES, EDITION), dict[str, MarketWideControl]()
     if edition is None or edition.value not in DIVIDING_EDITIONS:
         return found
     for switch in await shard.list_kill_switches():
@@ -40,5 +40,5 @@ async def new_trips(
             request_id=request_id, target=target, reason=switch.reason + _ELSEWHERE + name
         )
         raw = request.SerializeToString()
-        found[key] = Control(_ENGAGE, raw, request_id, RUNAWAY_OPERATOR, ts_ns)
+        found[key] = MarketWideControl(_ENGAGE, raw, request_id, RUNAWAY_OPERATOR, ts_ns)
     return found

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 import sqlalchemy as sa
 
 from exchange.services.orders.schema import KEYS_AT_ONCE, insert, select_in
-from exchange.services.runtime.cold.lists import Ranked
+from exchange.services.runtime.cold.lists import RankedColdList
 
 HEAD = Struct("<qH")
 
@@ -35,7 +35,7 @@ def documents(block: bytes) -> Iterator[tuple[int, bytes]]:
         yield key, block[at : (at := at + size)]
 
 
-class Blocks(NamedTuple):
+class BlockTable(NamedTuple):
     """A SQL table that stores many documents of neighbouring keys in each row.
 
     A block's id is a key without its lowest `bits`.
@@ -105,7 +105,7 @@ class Blocks(NamedTuple):
 
 
 def load_documents(
-    db: sa.Connection, blocks: Blocks, cold: Ranked, keys: Iterable[int]
+    db: sa.Connection, blocks: BlockTable, cold: RankedColdList, keys: Iterable[int]
 ) -> dict[int, bytes]:
     """Load documents by key from the blocks or cold storage. Missing keys are left out."""
     found = blocks.load(db, wanted := set(keys))

@@ -19,7 +19,7 @@ from exchange.services.runtime.cluster.venue_directory import local_id, venue_id
 INSTRUMENT, MEMBER, ACCOUNT = 1, 2, 3
 
 
-class Version(msgspec.Struct, frozen=True):
+class InstrumentVersion(msgspec.Struct, frozen=True):
     """An instrument's symbol and scales during one period, to display its stored orders.
 
     `parcel` names the move that caused this version.
@@ -35,10 +35,10 @@ class Version(msgspec.Struct, frozen=True):
     parcel: str = ""
 
 
-UNKNOWN = Version()
+UNKNOWN = InstrumentVersion()
 
 
-class Family(NamedTuple):
+class InstrumentListings(NamedTuple):
     """The listings that one instrument has had on different shards.
 
     `shard` trades it; None while a move is only half known.
@@ -48,7 +48,7 @@ class Family(NamedTuple):
     shard: int | None
 
 
-class Catalog:
+class InstrumentCatalog:
     """The order store's history of instruments' symbols and scales, in memory.
 
     The store's writer changes it, and any thread may read it.
@@ -56,7 +56,7 @@ class Catalog:
 
     def __init__(self) -> None:
         self._lock = threading.RLock()
-        self._versions: dict[int, list[tuple[int, Version]]] = {}
+        self._versions: dict[int, list[tuple[int, InstrumentVersion]]] = {}
         self._by_symbol: defaultdict[str, set[int]] = defaultdict(set)
         self._by_parcel: defaultdict[str, list[int]] = defaultdict(list)
 
@@ -67,12 +67,14 @@ class Catalog:
             for table in (self._versions, self._by_symbol, self._by_parcel):
                 table.clear()
             for row in rows:
-                self._add(row.place, row.number, msgspec.json.decode(row.doc, type=Version))
+                self._add(
+                    row.place, row.number, msgspec.json.decode(row.doc, type=InstrumentVersion)
+                )
 
     def put(self, db: sa.Connection, place: int, listed: Instrument, parcel: str = "") -> None:
         """Store an instrument's terms from a place on, if they differ from its last ones."""
         listing = venue_id(shard_number(place), listed.instrument_id)
-        version = Version(
+        version = InstrumentVersion(
             listed.symbol,
             listed.qty_decimals,
             listed.price_decimals,
@@ -87,14 +89,14 @@ class Catalog:
             with self._lock:
                 self._add(place, listing, version)
 
-    def at(self, listing: int, place: int = 1 << 63) -> Version:
+    def at(self, listing: int, place: int = 1 << 63) -> InstrumentVersion:
         """The version in force at a place; by default the newest."""
         with self._lock:
             versions = self._versions.get(listing, [])
             count = bisect_right(versions, place, key=lambda one: one[0])
             return versions[count - 1][1] if count else UNKNOWN
 
-    def family(self, symbol: str) -> Family | None:
+    def family(self, symbol: str) -> InstrumentListings | None:
         """The instrument that has a symbol now, or else one that had it."""
 
         def rank(listing: int) -> tuple[bool, bool, int]:
@@ -112,9 +114,9 @@ class Catalog:
                     listings.extend({*self._by_parcel[parcel]}.difference(listings))
             active = [one for one in listings if not self.at(one).is_moved]
         is_settled = is_whole and is_present and len(active) == 1
-        return Family(listings, local_id(active[0])[0] if is_settled else None)
+        return InstrumentListings(listings, local_id(active[0])[0] if is_settled else None)
 
-    def _add(self, place: int, listing: int, version: Version) -> None:
+    def _add(self, place: int, listing: int, version: InstrumentVersion) -> None:
         self._versions.setdefault(listing, []).append((place, version))
         self._by_symbol[version.symbol].add(listing)
         if version.parcel:

@@ -13,14 +13,14 @@ from typing import Any, NamedTuple
 import sqlalchemy as sa
 
 from exchange.model.store.shards import id_base, shard_number
-from exchange.services.orders import names, records, runs, trades
+from exchange.services.orders import client_id_index, records, time_index, trades
 from exchange.services.orders.blocks import documents
 from exchange.services.orders.retention import OldPlaces, forget_undo
-from exchange.services.orders.runs import Index
 from exchange.services.orders.schema import ALIASES, KEYS_AT_ONCE, ORDERS
-from exchange.services.orders.segments import Key, Segmented
-from exchange.services.runtime.cold.lists import Group, Grouped, Row
-from exchange.services.runtime.cold.mover import Mover
+from exchange.services.orders.segments import Key, SegmentedIndex
+from exchange.services.orders.time_index import TimeIndex
+from exchange.services.runtime.cold.lists import Group, GroupedColdList, Row
+from exchange.services.runtime.cold.mover import ColdMover
 from exchange.services.runtime.state import bulk
 
 STEP_BLOCKS = 512
@@ -29,7 +29,7 @@ STEP_ENTRIES = 131_072
 """They bound the memory of one move, and how long it holds up the store's writer."""
 
 
-async def move_old(mover: Mover, before_ns: int) -> None:
+async def move_old(mover: ColdMover, before_ns: int) -> None:
     """Move what ended before a time."""
     await forget_undo(mover.store, before_ns)
     old = await mover.store.read(OldPlaces)
@@ -43,13 +43,17 @@ async def move_old(mover: Mover, before_ns: int) -> None:
         return sa.or_(columns.place < 0, *spans)
 
     for index in (
-        _Index(runs.INDEX, runs.COLD, lambda columns: columns.ts_ns < before_ns, _of_run),
-        _Index(names.INDEX, names.COLD, named_early, _of_name),
+        _Index(
+            time_index.INDEX, time_index.COLD, lambda columns: columns.ts_ns < before_ns, _of_run
+        ),
+        _Index(client_id_index.INDEX, client_id_index.COLD, named_early, _of_name),
     ):
         await _move_index(mover, index, old)
 
 
-async def _move_orders(mover: Mover, ended: sa.Column[int], before_ns: int, old: OldPlaces) -> None:
+async def _move_orders(
+    mover: ColdMover, ended: sa.Column[int], before_ns: int, old: OldPlaces
+) -> None:
     """An open order stays in its block, which loses the others."""
     query = sa.select(ended, ORDERS.c.id, ORDERS.c.data).where(ended < before_ns)
     page = query = query.order_by(ended, ORDERS.c.id).limit(STEP_BLOCKS)
@@ -83,10 +87,10 @@ def _delete_orders(docs: dict[int, bytes], aliases: list[Row], db: sa.Connection
     bulk.delete(db, ALIASES.name, ("order_id", "place"), [row[:2] for row in aliases])
 
 
-async def _move_trades(mover: Mover, shard: int, before_ns: int, old: OldPlaces) -> None:
+async def _move_trades(mover: ColdMover, shard: int, before_ns: int, old: OldPlaces) -> None:
     def read(db: sa.Connection) -> tuple[list[tuple[int, bytes]], list[Row]]:
         docs = trades.BLOCKS.between(db, id_base(shard), id_base(shard + 1) - 1, 2 * STEP_BLOCKS)
-        rows = (trades.Row.of(*one) for one in docs)
+        rows = (trades.StoredTrade.of(*one) for one in docs)
         due = list(takewhile(lambda row: row.ts_ns < before_ns and row.place in old, rows))
         return docs[: len(due)], [(x.event.trade_id, x.place) for x in due if not x.is_revision]
 
@@ -104,24 +108,27 @@ class _Index(NamedTuple):
     `maybe_old` narrows the scan. `unpack` gives a row's group, entries and last place.
     """
 
-    local: Segmented
-    cold: Grouped
+    local: SegmentedIndex
+    cold: GroupedColdList
     maybe_old: Callable[[Any], sa.ColumnElement[bool]]
     unpack: Callable[[sa.Row[Any]], tuple[Group, Sequence[Row], int]]
 
 
 def _of_run(row: sa.Row[Any]) -> tuple[Group, Sequence[Row], int]:
-    kind, entries = row.kind % runs.INDEX.stride, list(runs.ENTRY.iter_unpack(row.entries))
-    has_fills = Index.FILLS_OF_MEMBER <= kind <= Index.FILLS_OF_ORDERS
+    kind, entries = (
+        row.kind % time_index.INDEX.stride,
+        list(time_index.ENTRY.iter_unpack(row.entries)),
+    )
+    has_fills = TimeIndex.FILLS_OF_MEMBER <= kind <= TimeIndex.FILLS_OF_ORDERS
     return (kind, row.owner, row.part), entries, entries[-1][1] >> has_fills
 
 
 def _of_name(row: sa.Row[Any]) -> tuple[Group, Sequence[Row], int]:
-    entries = list(names.ENTRY.iter_unpack(row.entries))
-    return (row.member_id % names.INDEX.stride, row.stem), entries, max(entries)[0]
+    entries = list(client_id_index.ENTRY.iter_unpack(row.entries))
+    return (row.member_id % client_id_index.INDEX.stride, row.stem), entries, max(entries)[0]
 
 
-async def _move_index(mover: Mover, index: _Index, old: OldPlaces) -> None:
+async def _move_index(mover: ColdMover, index: _Index, old: OldPlaces) -> None:
     """A row that a merge takes to another segment meanwhile stays, and moves the next time."""
     table, columns = index.local.table, list(index.local.table.primary_key)
     after: Key | None = None

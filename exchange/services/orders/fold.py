@@ -24,12 +24,12 @@ from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shards import id_base
 from exchange.model.wire.codec import BatchHead, EventRecord, split_batch
 from exchange.native.topics import FOLD
-from exchange.services.orders import names, records, runs, trades, undo
-from exchange.services.orders.catalog import Catalog, name_row
+from exchange.services.orders import client_id_index, records, time_index, trades, undo
+from exchange.services.orders.catalog import InstrumentCatalog, name_row
+from exchange.services.orders.client_id_index import ClientIdEntry
 from exchange.services.orders.moves import link
-from exchange.services.orders.names import Name
 from exchange.services.orders.paging import Entry
-from exchange.services.orders.records import Record
+from exchange.services.orders.records import StoredOrder
 from exchange.services.orders.schema import ALIASES, PAGES, REFERENCE, insert
 from exchange.services.runtime.cluster.venue_directory import venue_id
 from exchange.services.runtime.state.bulk import expect_many_rows
@@ -50,7 +50,7 @@ _BY_REQUEST = (CancelReason.REQUESTED.value, CancelReason.REPLACED_TO_CUM_QTY.va
 
 
 def write_page(
-    db: sa.Connection, shard: int, catalog: Catalog, batches: Sequence[EventBatch]
+    db: sa.Connection, shard: int, catalog: InstrumentCatalog, batches: Sequence[EventBatch]
 ) -> None:
     """Store the batches that follow the shard's stored position."""
     expect_many_rows(db)
@@ -93,8 +93,8 @@ def _write_natively(db: sa.Connection, shard: int, batches: Sequence[EventBatch]
     order_rows, trade_rows, run_rows, name_rows, alias_rows, earlier = made
     records.BLOCKS.write(db, order_rows)
     trades.BLOCKS.write(db, trade_rows)
-    runs.INDEX.add(db, run_rows)
-    names.INDEX.add(db, name_rows)
+    time_index.INDEX.add(db, run_rows)
+    client_id_index.INDEX.add(db, name_rows)
     insert(db, ALIASES, alias_rows)
     if earlier or trade_rows:
         last = batches[-1].head
@@ -103,7 +103,7 @@ def _write_natively(db: sa.Connection, shard: int, batches: Sequence[EventBatch]
 
 
 def _write_plain(
-    db: sa.Connection, shard: int, catalog: Catalog, batches: Sequence[EventBatch]
+    db: sa.Connection, shard: int, catalog: InstrumentCatalog, batches: Sequence[EventBatch]
 ) -> None:
     selected = [(batch, batch.of_kinds(KINDS)) for batch in batches]
     keys = set()
@@ -125,16 +125,20 @@ class _Fold:
     """Turns one page of events into the order store's rows, in Python."""
 
     def __init__(
-        self, db: sa.Connection, shard: int, catalog: Catalog, known: dict[int, Record]
+        self,
+        db: sa.Connection,
+        shard: int,
+        catalog: InstrumentCatalog,
+        known: dict[int, StoredOrder],
     ) -> None:
         self._db, self._shard, self._base, self._catalog = db, shard, id_base(shard), catalog
         self._orders = known
         self._undo: list[undo.Change] = []
-        self._listed: list[tuple[runs.List, Entry]] = []
-        self._ids: list[Name] = []
+        self._listed: list[tuple[time_index.IndexList, Entry]] = []
+        self._ids: list[ClientIdEntry] = []
         self._aliases: list[tuple[Any, ...]] = []
         self._names: list[tuple[Any, ...]] = []
-        self._executions: list[trades.Row] = []
+        self._executions: list[trades.StoredTrade] = []
         self._parcels: dict[str, None] = {}
 
     def apply(self, batch: EventBatch, events: list[EventRecord]) -> None:
@@ -162,15 +166,17 @@ class _Fold:
         db = self._db
         records.save(db, self._orders)
         trades.save(db, self._executions)
-        runs.INDEX.add(db, runs.rows_of([*self._listed, *trades.listed(self._executions)]))
-        names.INDEX.add(db, names.rows_of(self._ids))
+        time_index.INDEX.add(
+            db, time_index.rows_of([*self._listed, *trades.listed(self._executions)])
+        )
+        client_id_index.INDEX.add(db, client_id_index.rows_of(self._ids))
         insert(db, ALIASES, self._aliases)
         insert(db, REFERENCE, self._names)
         if self._undo or self._executions:
             insert(db, PAGES, [(self._base + last.last_seq, last.ts_ns, undo.encode(self._undo))])
         link(db, self._parcels)
 
-    def _enter(self, seq: int, key: int, record: Record) -> None:
+    def _enter(self, seq: int, key: int, record: StoredOrder) -> None:
         if key not in self._orders:  # else it came from a snapshot, and keeps its place
             self._listed += records.listed(key, record)
         self._ids.append(records.first_name(key, record, self._base + seq))
@@ -178,7 +184,9 @@ class _Fold:
         self._undo.append((seq, key, None))
 
     def _execute(self, seq: int, head: BatchHead, event: trades.Execution) -> None:
-        self._executions.append(trades.Row(self._base + seq, head.ts_ns, head.log_index, event))
+        self._executions.append(
+            trades.StoredTrade(self._base + seq, head.ts_ns, head.log_index, event)
+        )
 
     def _change(self, seq: int, head: BatchHead, order: e.OrderState, **changes: Any) -> None:
         key, ts_ns = order.order_id, head.ts_ns
@@ -212,7 +220,7 @@ class _Fold:
         key, place = order.order_id, self._base + seq
         self._aliases.append((key, place, cl_ord_id))
         self._ids.append(
-            Name(order.member_id, cl_ord_id, place, key, order.id_scope, order.account_id)
+            ClientIdEntry(order.member_id, cl_ord_id, place, key, order.id_scope, order.account_id)
         )
 
     def _other_event(self, seq: int, head: BatchHead, event: e.Event, parcel: str) -> None:

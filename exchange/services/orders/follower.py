@@ -8,7 +8,7 @@ from functools import partial
 
 from exchange.client import SeqNotAvailableError
 from exchange.model.batches.batch import raws_of
-from exchange.services.orders.catalog import Catalog
+from exchange.services.orders.catalog import InstrumentCatalog
 from exchange.services.orders.fold import KINDS, write_page
 from exchange.services.orders.read_ahead import JOINED_BYTES, joined
 from exchange.services.orders.seed import seed
@@ -24,13 +24,13 @@ IDLE_EVENTS = 1000
 """A position is stored without any rows only after so many events."""
 
 
-class Follower:
+class ShardFollower:
     """Keeps the order store current with one shard's events.
 
     `seq` is the last event whose rows are stored.
     """
 
-    def __init__(self, shard: Shard, store: Store, catalog: Catalog) -> None:
+    def __init__(self, shard: Shard, store: Store, catalog: InstrumentCatalog) -> None:
         self.shard, self._store, self._catalog = shard, store, catalog
         self.seq = self._stored.seq
         self._advanced, self._is_awaited = asyncio.Event(), asyncio.Event()

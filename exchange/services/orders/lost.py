@@ -12,17 +12,17 @@ import sqlalchemy as sa
 from exchange.api.v1 import order_history_service_pb2 as pb
 from exchange.model.store.shards import id_base, shard_number
 from exchange.services.orders import records, trades, undo
-from exchange.services.orders.catalog import ACCOUNT, INSTRUMENT, MEMBER, Catalog
-from exchange.services.orders.messages import Messages
+from exchange.services.orders.catalog import ACCOUNT, INSTRUMENT, MEMBER, InstrumentCatalog
+from exchange.services.orders.messages import MessageBuilder
 from exchange.services.orders.moves import link, same_order
-from exchange.services.orders.paging import Key, Window, in_order
+from exchange.services.orders.paging import Key, PageWindow, in_order
 from exchange.services.orders.queries import fill_messages
-from exchange.services.orders.records import Record, Row
+from exchange.services.orders.records import OrderRow, StoredOrder
 from exchange.services.orders.retention import BLOCKS_AT_ONCE, in_shard
 from exchange.services.orders.schema import KEYS_AT_ONCE, LINKS, LOST, PAGES, REFERENCE, insert
 
 
-class Tail:
+class LostTail:
     """Takes back the stored orders and fills of one shard that a fork of the log has lost.
 
     They are the rows after its last kept event. Take the fills first.
@@ -31,7 +31,12 @@ class Tail:
     """
 
     def __init__(
-        self, db: sa.Connection, shard: int, catalog: Catalog, kept: Mapping[int, int], fork_ns: int
+        self,
+        db: sa.Connection,
+        shard: int,
+        catalog: InstrumentCatalog,
+        kept: Mapping[int, int],
+        fork_ns: int,
     ) -> None:
         self._db, self._shard, self._kept, self._fork_ns = db, shard, kept[shard], fork_ns
         self._all_kept = kept
@@ -43,7 +48,7 @@ class Tail:
         def named(member_id: int, account_id: int) -> tuple[str, str]:
             return names.get((MEMBER, member_id), ""), names.get((ACCOUNT, account_id), "")
 
-        self._messages = Messages(catalog, named)
+        self._messages = MessageBuilder(catalog, named)
 
     def take_fills(self) -> int:
         """Move the fills to the list of losses. Returns how many there were."""
@@ -78,7 +83,7 @@ class Tail:
         db.execute(REFERENCE.delete().where(in_shard(REFERENCE.c.place, shard, kept)))
         return count
 
-    def _restore(self, states: dict[int, Record | None]) -> int:
+    def _restore(self, states: dict[int, StoredOrder | None]) -> int:
         db, show = self._db, partial(self._messages.order, is_current=False)
         rows, deleted, restored = [], {}, {}
         for key, row in records.rows(db, states).items():
@@ -105,7 +110,7 @@ class Tail:
         records.save(db, restored)
         return len(deleted) + len(restored)
 
-    def _kept_export(self, row: Row) -> Row | None:
+    def _kept_export(self, row: OrderRow) -> OrderRow | None:
         """The order as it left another shard for this one, unless that is taken back too."""
         if parcel := row.record.arrived_in:
             for earlier in same_order(self._db, row, left_in=parcel):
@@ -124,7 +129,7 @@ class Tail:
 
 
 def list_lost(
-    db: sa.Connection, member: str, account: str, window: Window
+    db: sa.Connection, member: str, account: str, window: PageWindow
 ) -> tuple[pb.ListLostActivityResponse, Key | None]:
     """A page of what a member ("" = any) has lost, and where the next begins."""
     given = {LOST.c.member: member, LOST.c.account: account}

@@ -11,10 +11,10 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.model.enums import OrdStatus, OrdType
 from exchange.model.store.shards import id_base, shard_number
 from exchange.rpc.translate.api_enum import api_enum
-from exchange.rpc.translate.reports import Reporter, reject_text, terms_message
+from exchange.rpc.translate.reports import ExecutionReportBuilder, reject_text, terms_message
 from exchange.rpc.translate.trades import trade_message
 from exchange.services.orders import records, trades
-from exchange.services.orders.catalog import Catalog, Version
+from exchange.services.orders.catalog import InstrumentCatalog, InstrumentVersion
 from exchange.services.orders.records import LIVE
 
 Names = Callable[[int, int], tuple[str, str]]
@@ -24,14 +24,14 @@ _NOT_STOPS = (OrdType.MARKET, OrdType.LIMIT, OrdType.MARKET_TO_LIMIT, OrdType.PE
 _UNTRIGGERED = (OrdStatus.NEW, OrdStatus.PARTIALLY_FILLED)
 
 
-class Messages:
+class MessageBuilder:
     """Converts stored orders, fills and trades to API messages. Any thread may use it."""
 
-    def __init__(self, catalog: Catalog, names: Names) -> None:
+    def __init__(self, catalog: InstrumentCatalog, names: Names) -> None:
         self._catalog, self._names = catalog, names
-        self._reporter = Reporter(Directory())
+        self._reporter = ExecutionReportBuilder(Directory())
 
-    def order(self, row: records.Row, *, is_current: bool = True) -> pb.OrderRecord:
+    def order(self, row: records.OrderRow, *, is_current: bool = True) -> pb.OrderRecord:
         """An order. An open one that `is_current` has today's terms."""
         record, state = row.record, row.record.order
         if is_current and state.ord_status in LIVE:
@@ -60,7 +60,7 @@ class Messages:
             message.cancel_reason = api_enum(record.reason)
         return message
 
-    def fill(self, row: trades.Row, fill_id: int, first_order_id: int = 0) -> pb.FillRecord:
+    def fill(self, row: trades.StoredTrade, fill_id: int, first_order_id: int = 0) -> pb.FillRecord:
         """One side of a trade, bust or correction."""
         place, event = row.place, row.event
         order = event.sell if fill_id % 2 else event.buy
@@ -73,7 +73,9 @@ class Messages:
             report=report, display=_display(version), member=member, first_order_id=first_order_id
         )
 
-    def trade(self, row: trades.Row, revision: trades.Revision | None) -> pb.TradeHistoryRow:
+    def trade(
+        self, row: trades.StoredTrade, revision: trades.Revision | None
+    ) -> pb.TradeHistoryRow:
         """A trade, after its last revision."""
         version = self._catalog.at(row.listing, row.place)
         now = None
@@ -90,7 +92,7 @@ def _seq(place: int) -> int:
     return place - id_base(shard_number(place))
 
 
-def _display(version: Version) -> pb.DisplayTerms:
+def _display(version: InstrumentVersion) -> pb.DisplayTerms:
     return pb.DisplayTerms(
         qty_decimals=version.qty_decimals,
         price_decimals=version.price_decimals,

@@ -12,7 +12,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from exchange.services.orders import records
-from exchange.services.orders.records import Row
+from exchange.services.orders.records import OrderRow
 from exchange.services.orders.schema import LINKS
 
 _IDENTITY = ("ts_ns", "place", "first_order_id")
@@ -29,7 +29,7 @@ def link(db: sa.Connection, parcels: Iterable[str]) -> None:
             left[order.account_id, order.id_scope, order.cl_ord_id] = row
         identities, followed, onward = [], set(), set()
         for row in linked(db, arrived_in=parcel):
-            record, source = row.record, Row.of(row.id, row.record)
+            record, source = row.record, OrderRow.of(row.id, row.record)
             name = record.order.account_id, record.first_scope, record.first_cl_ord_id
             if name in left:
                 source = left[name]
@@ -48,18 +48,18 @@ def _update(db: sa.Connection, rows: list[dict[str, Any]]) -> None:
         db.execute(LINKS.update().where(LINKS.c.id == sa.bindparam("key")), rows)
 
 
-def linked(db: sa.Connection, **equal: Any) -> list[Row]:
+def linked(db: sa.Connection, **equal: Any) -> list[OrderRow]:
     """The orders that have these values in LINKS."""
     return list(records.rows(db, db.scalars(sa.select(LINKS.c.id).filter_by(**equal))).values())
 
 
-def same_order(db: sa.Connection, row: Row, **equal: Any) -> list[Row]:
+def same_order(db: sa.Connection, row: OrderRow, **equal: Any) -> list[OrderRow]:
     """The linked rows with a row's identity."""
     account_id = row.record.order.account_id
     return linked(db, account_id=account_id, ts_ns=row.ts_ns, place=row.place, **equal)
 
 
-def rows_of(db: sa.Connection, row: Row) -> list[Row]:
+def rows_of(db: sa.Connection, row: OrderRow) -> list[OrderRow]:
     """All rows of the order that has this one, oldest first."""
     if not (row.record.arrived_in or row.record.left_in):
         return [row]

@@ -23,7 +23,7 @@ Entry = tuple[int, int, int]
 Condition = sa.ColumnElement[bool]
 
 
-class Window(NamedTuple):
+class PageWindow(NamedTuple):
     """One page of a range of an index: the first or the last `size` rows.
 
     The range is from `low` up to, but without, `high`.
@@ -34,7 +34,7 @@ class Window(NamedTuple):
     size: int
     oldest_first: bool
 
-    def after(self, key: Key) -> Window:
+    def after(self, key: Key) -> PageWindow:
         """What remains after a row."""
         if self.oldest_first:
             return self._replace(low=max(self.low, (key[0], key[1] + 1)))
@@ -45,7 +45,7 @@ def in_order(
     db: sa.Connection,
     tie: sa.Column[int],
     part: Condition,
-    window: Window,
+    window: PageWindow,
     *leading: sa.Column[int],
 ) -> Iterator[sa.Row[Any]]:
     """The rows of `tie`'s table in a window of any size, read as they are needed.
@@ -69,7 +69,7 @@ def in_order(
 
 def read_page(
     ranges: Iterable[Iterable[Entry]],
-    window: Window,
+    window: PageWindow,
     load: Callable[[Sequence[Entry]], Iterable[T | None]],
 ) -> tuple[list[T], Key | None]:
     """The rows of a page, and the key after which the next begins; None after the last.

@@ -15,18 +15,18 @@ from exchange.model.money.risk_event import TradeBusted
 from exchange.model.orders.identity import reused_id_text
 from exchange.model.store.shards import id_base, shard_number
 from exchange.schedule.moments import show_moment
-from exchange.services.orders import names, records, runs, trades
-from exchange.services.orders.messages import Messages
+from exchange.services.orders import client_id_index, records, time_index, trades
+from exchange.services.orders.messages import MessageBuilder
 from exchange.services.orders.moves import rows_of
-from exchange.services.orders.paging import Entry, Key, Window, in_order, read_page
-from exchange.services.orders.records import Row
+from exchange.services.orders.paging import Entry, Key, PageWindow, in_order, read_page
+from exchange.services.orders.records import OrderRow
 from exchange.services.orders.retention import EXECUTED, UNFILLED, OldPlaces, horizon, in_shard
-from exchange.services.orders.runs import NEIGHBOUR_BITS, Index, List
 from exchange.services.orders.schema import LINKS, PAGES
+from exchange.services.orders.time_index import NEIGHBOUR_BITS, IndexList, TimeIndex
 from exchange.services.runtime.cluster.venue_directory import local_id
 from exchange.services.runtime.cold.lists import cold_of
 
-Fill = tuple[trades.Row, int]
+Fill = tuple[trades.StoredTrade, int]
 """An event, and the id of one of its sides."""
 
 ALIASES_MAX = 1000
@@ -34,7 +34,7 @@ RANGES_MAX = 8
 ID_MAX = (1 << 63) - 1
 
 
-class Scope(NamedTuple):
+class OrderQueryScope(NamedTuple):
     """The member, accounts and instruments that a query of the order store covers.
 
     Member 0 is any; no accounts or listings are all.
@@ -44,7 +44,7 @@ class Scope(NamedTuple):
     accounts: Sequence[int] = ()
     listings: Sequence[int] = ()
 
-    def has(self, row: Row) -> bool:
+    def has(self, row: OrderRow) -> bool:
         """Whether an order is inside it."""
         order = row.record.order
         return (
@@ -57,15 +57,19 @@ class Scope(NamedTuple):
         """Whether a listing is inside it."""
         return not self.listings or listing in self.listings
 
-    def lists(self, db: sa.Connection, of_member: Index) -> list[List]:
+    def lists(self, db: sa.Connection, of_member: TimeIndex) -> list[IndexList]:
         """Its lists of orders or fills. Those of a member also have other listings."""
         if not self.accounts:
-            return list(runs.of_all_shards(db, of_member, self.member_id))
+            return list(time_index.of_all_shards(db, of_member, self.member_id))
         if self.listings:
-            return [List(of_member + 2, x, one) for x in self.accounts for one in self.listings]
-        return [one for x in self.accounts for one in runs.of_all_shards(db, of_member + 1, x)]
+            return [
+                IndexList(of_member + 2, x, one) for x in self.accounts for one in self.listings
+            ]
+        return [
+            one for x in self.accounts for one in time_index.of_all_shards(db, of_member + 1, x)
+        ]
 
-    def linked(self, db: sa.Connection, window: Window) -> Iterator[Iterable[Entry]]:
+    def linked(self, db: sa.Connection, window: PageWindow) -> Iterator[Iterable[Entry]]:
         """The scope's lists of the orders in LINKS."""
         parts = [LINKS.c.account_id == one for one in self.accounts]
         if self.listings:
@@ -77,8 +81,8 @@ class Scope(NamedTuple):
 
 def get_order(
     db: sa.Connection,
-    messages: Messages,
-    scope: Scope,
+    messages: MessageBuilder,
+    scope: OrderQueryScope,
     request: pb.GetOrderRecordRequest,
     *,
     is_strict: bool = False,
@@ -110,9 +114,9 @@ def is_in_transit(db: sa.Connection, order_id: int) -> bool:
 
 def list_orders(
     db: sa.Connection,
-    messages: Messages,
-    scope: Scope,
-    window: Window,
+    messages: MessageBuilder,
+    scope: OrderQueryScope,
+    window: PageWindow,
     request: pb.ListOrderHistoryRequest,
 ) -> tuple[pb.ListOrderHistoryResponse, Key | None]:
     """A page of orders, and where the next begins."""
@@ -121,18 +125,18 @@ def list_orders(
     kinds = (EXECUTED,) if request.executed_only else (EXECUTED, UNFILLED)
     window = _bounded(request, response, window, start, horizon(db, *kinds))
 
-    def is_wanted(row: Row) -> bool:
+    def is_wanted(row: OrderRow) -> bool:
         if row.superseded or not scope.covers(row.listing):
             return False
         if request.executed_only:
             return bool(row.record.order.cum_qty)
         return row.id > 0 or not request.accepted_only
 
-    def load(entries: Sequence[Entry]) -> Iterator[Row | None]:
+    def load(entries: Sequence[Entry]) -> Iterator[OrderRow | None]:
         found = records.rows(db, (key for _, _, key in entries))
         return (row if is_wanted(row := found[key]) else None for _, _, key in entries)
 
-    listed = runs.read_all(db, scope.lists(db, Index.ORDERS_OF_MEMBER), window)
+    listed = time_index.read_all(db, scope.lists(db, TimeIndex.ORDERS_OF_MEMBER), window)
     rows, following = read_page([listed, *scope.linked(db, window)], window, load)
     for row in rows:
         response.records.append(messages.order(row))
@@ -143,9 +147,9 @@ def list_orders(
 
 def list_fills(
     db: sa.Connection,
-    messages: Messages,
-    scope: Scope,
-    window: Window,
+    messages: MessageBuilder,
+    scope: OrderQueryScope,
+    window: PageWindow,
     request: pb.ListFillsRequest,
 ) -> tuple[pb.ListFillsResponse, Key | None]:
     """A page of fills, and where the next begins."""
@@ -159,7 +163,9 @@ def list_fills(
     window = _bounded(request, response, window, start, since)
 
     def of_order(key: int) -> Iterator[Entry]:
-        entries = runs.read_all(db, [List(Index.FILLS_OF_ORDERS, key >> NEIGHBOUR_BITS)], window)
+        entries = time_index.read_all(
+            db, [IndexList(TimeIndex.FILLS_OF_ORDERS, key >> NEIGHBOUR_BITS)], window
+        )
         return (entry for entry in entries if entry[2] == key)
 
     def load(entries: Sequence[Entry]) -> Iterator[Fill | None]:
@@ -168,8 +174,8 @@ def list_fills(
             row = found[fill_id // 2]
             yield (row, fill_id) if orders or scope.covers(row.listing) else None
 
-    lists = () if request.order_id else scope.lists(db, Index.FILLS_OF_MEMBER)
-    ranges = [runs.read_all(db, lists, window), *(of_order(x.id) for x in orders)]
+    lists = () if request.order_id else scope.lists(db, TimeIndex.FILLS_OF_MEMBER)
+    ranges = [time_index.read_all(db, lists, window), *(of_order(x.id) for x in orders)]
     fills, following = read_page(ranges, window, load)
     response.fills.extend(fill_messages(db, messages, _net(db, fills) if request.net else fills))
     return response, following
@@ -190,7 +196,7 @@ def _net(db: sa.Connection, fills: Sequence[Fill]) -> list[Fill]:
 
 
 def fill_messages(
-    db: sa.Connection, messages: Messages, fills: Sequence[Fill]
+    db: sa.Connection, messages: MessageBuilder, fills: Sequence[Fill]
 ) -> list[pb.FillRecord]:
     """Fills as messages, with their orders' first ids."""
     keys = [(row.event.sell if fill_id % 2 else row.event.buy).order_id for row, fill_id in fills]
@@ -200,9 +206,9 @@ def fill_messages(
 
 def list_trades(
     db: sa.Connection,
-    messages: Messages,
-    scope: Scope,
-    window: Window,
+    messages: MessageBuilder,
+    scope: OrderQueryScope,
+    window: PageWindow,
     request: pb.ListTradeHistoryRequest,
 ) -> tuple[pb.ListTradeHistoryResponse, Key | None]:
     """A page of public trades, and where the next begins."""
@@ -210,11 +216,13 @@ def list_trades(
     start = _start(db, scope, request, "from_trade_id")
     window = _bounded(request, response, window, start, horizon(db, EXECUTED))
 
-    def load(entries: Sequence[Entry]) -> Iterator[trades.Row]:
+    def load(entries: Sequence[Entry]) -> Iterator[trades.StoredTrade]:
         found = trades.load(db, (place for _, place, _ in entries))
         return (found[place] for _, place, _ in entries)
 
-    listed = runs.read_all(db, [List(Index.TRADES, one) for one in scope.listings], window)
+    listed = time_index.read_all(
+        db, [IndexList(TimeIndex.TRADES, one) for one in scope.listings], window
+    )
     rows, following = read_page([listed], window, load)
     revisions = trades.revisions(db, rows)
     for row in rows:
@@ -230,11 +238,11 @@ def last_written(db: sa.Connection, shard: int) -> int:
     return place - id_base(shard) if place else 0
 
 
-def _order(db: sa.Connection, key: int) -> Row | None:
+def _order(db: sa.Connection, key: int) -> OrderRow | None:
     return records.rows(db, [min(key, ID_MAX)]).get(key)
 
 
-def _by_order_id(db: sa.Connection, scope: Scope, order_id: int) -> list[Row]:
+def _by_order_id(db: sa.Connection, scope: OrderQueryScope, order_id: int) -> list[OrderRow]:
     if row := _order(db, order_id):
         return rows_of(db, row) if scope.has(row) else []
     since = horizon(db, UNFILLED, EXECUTED, shard=shard_number(order_id))
@@ -244,31 +252,31 @@ def _by_order_id(db: sa.Connection, scope: Scope, order_id: int) -> list[Row]:
 
 
 def _by_client_id(
-    db: sa.Connection, scope: Scope, request: pb.GetOrderRecordRequest, *, is_strict: bool
-) -> list[Row]:
+    db: sa.Connection, scope: OrderQueryScope, request: pb.GetOrderRecordRequest, *, is_strict: bool
+) -> list[OrderRow]:
     """Recent uses of the id come first, so that finding them never waits for cold storage."""
-    uses = names.find(db, scope.member_id, request.cl_ord_id)
+    uses = client_id_index.find(db, scope.member_id, request.cl_ord_id)
     if cold_of(db):
         old = OldPlaces(db)
         recent = [one for one in uses if one.place not in old]
         if rows := _by_use(db, scope, request, recent, is_strict=is_strict):
             return rows
-        uses += names.find(db, scope.member_id, request.cl_ord_id, moved=True)
+        uses += client_id_index.find(db, scope.member_id, request.cl_ord_id, moved=True)
     return _by_use(db, scope, request, uses, is_strict=is_strict)
 
 
 def _by_use(
     db: sa.Connection,
-    scope: Scope,
+    scope: OrderQueryScope,
     request: pb.GetOrderRecordRequest,
-    uses: list[names.Name],
+    uses: list[client_id_index.ClientIdEntry],
     *,
     is_strict: bool,
-) -> list[Row]:
+) -> list[OrderRow]:
     """The engine's rule (R10.3): the own id scope, then the member's, then the only other one."""
     uses = [one for one in uses if not scope.accounts or one.account_id in scope.accounts]
 
-    def newest(id_scope: int) -> Row | None:
+    def newest(id_scope: int) -> OrderRow | None:
         found = records.rows(db, (one.key for one in uses if one.id_scope == id_scope)).values()
         inside = [row for row in found if scope.covers(row.listing)]
         live = {shard_number(row.id): row for row in inside if row.record.order.leaves_qty}
@@ -314,7 +322,7 @@ def _after(found: _Found | None) -> Key:
     return (found.key[0], found.key[1] + 1) if found else (0, 0)
 
 
-def _start(db: sa.Connection, scope: Scope, request: Any, field: str) -> Key | None:
+def _start(db: sa.Connection, scope: OrderQueryScope, request: Any, field: str) -> Key | None:
     """Where a list from an id on begins.
 
     Ids rise with time only within one shard. A client that asks for its last id plus one must also
@@ -335,7 +343,9 @@ def _start(db: sa.Connection, scope: Scope, request: Any, field: str) -> Key | N
     return _after(earlier if shard_number(first_id - 1) == shard_number(first_id) else None)
 
 
-def _bounded(request: Any, response: Any, window: Window, start: Key | None, since: int) -> Window:
+def _bounded(
+    request: Any, response: Any, window: PageWindow, start: Key | None, since: int
+) -> PageWindow:
     """A window from a start on. Raises ClientFault if the request reaches back beyond `since`."""
     if since:
         response.complete_since.FromNanoseconds(since)

@@ -1,6 +1,6 @@
 """An order as it is stored. Its key is its order id, or its negative place if it was rejected.
 
-After the head of every document come the seven numbers of `Record`, the OrderState as the log has
+After the head of every document come the seven numbers of `StoredOrder`, the OrderState as the log has
 it, four texts with a length byte each, and the OrderTerms if there are any.
 """
 
@@ -20,13 +20,13 @@ from exchange.model.orders.order_state import OrderState
 from exchange.model.orders.terms import ORDER_TERMS, OrderTerms
 from exchange.model.reject import RejectReason
 from exchange.model.store.shards import id_base, shard_number
-from exchange.services.orders import names, runs
-from exchange.services.orders.blocks import HEAD, Blocks, document, load_documents
-from exchange.services.orders.names import Name
-from exchange.services.orders.runs import Index, Listed
+from exchange.services.orders import client_id_index, time_index
+from exchange.services.orders.blocks import HEAD, BlockTable, document, load_documents
+from exchange.services.orders.client_id_index import ClientIdEntry
 from exchange.services.orders.schema import ALIASES, KEYS_AT_ONCE, LINKS, ORDERS, insert, select_in
+from exchange.services.orders.time_index import Listed, TimeIndex
 from exchange.services.runtime.cluster.venue_directory import venue_id
-from exchange.services.runtime.cold.lists import Ranked, Span
+from exchange.services.runtime.cold.lists import ColdRange, RankedColdList
 
 LIVE = frozenset(status.value for status in OrdStatus if status.is_live)
 
@@ -34,7 +34,7 @@ _NUMBERS = Struct("<QQQQIH?")
 _PROGRESS = Struct(f"<{HEAD.size + 24}xQ{7 + 28}xB10xq")  # ts_ns, ord_status, cum_qty
 
 
-class Record(msgspec.Struct, frozen=True, gc=False):
+class StoredOrder(msgspec.Struct, frozen=True, gc=False):
     """The stored state of an order on one shard. It depends on that shard's log alone.
 
     Attributes:
@@ -64,18 +64,18 @@ class Record(msgspec.Struct, frozen=True, gc=False):
         return id_base(shard) + self.entry_seq if self.entry_seq else self.order.order_id
 
 
-class Row(NamedTuple):
+class OrderRow(NamedTuple):
     """A stored order with its identity, which all rows of a moved order share."""
 
     id: int
-    record: Record
+    record: StoredOrder
     ts_ns: int
     place: int
     first_order_id: int
     superseded: int = 0
 
     @classmethod
-    def of(cls, key: int, record: Record) -> Row:
+    def of(cls, key: int, record: StoredOrder) -> OrderRow:
         """With the identity that the order has on its own shard."""
         place = record.place(shard_number(abs(key)))
         return cls(key, record, record.entry_ns, place, record.order.identity)
@@ -86,12 +86,12 @@ class Row(NamedTuple):
         return venue_id(shard_number(abs(self.id)), self.record.order.instrument_id)
 
 
-def entered(order: OrderState, seq: int, ts_ns: int) -> Record:
+def entered(order: OrderState, seq: int, ts_ns: int) -> StoredOrder:
     """An order as it is first seen."""
-    return Record(seq, ts_ns, seq, ts_ns, order.id_scope, 0, False, order, order.cl_ord_id)  # noqa: FBT003
+    return StoredOrder(seq, ts_ns, seq, ts_ns, order.id_scope, 0, False, order, order.cl_ord_id)  # noqa: FBT003
 
 
-def encode(key: int, record: Record) -> bytes:
+def encode(key: int, record: StoredOrder) -> bytes:
     """An order's document."""
     fields = msgspec.structs.astuple(record)
     texts = [text.encode() for text in fields[8:12]]
@@ -104,7 +104,7 @@ def encode(key: int, record: Record) -> bytes:
     )
 
 
-def decode(doc: bytes) -> Record:
+def decode(doc: bytes) -> StoredOrder:
     """The reverse of `encode`."""
     order, at = ORDER_STATE.decode_at(doc, HEAD.size + _NUMBERS.size, len(doc))
     rest: list[Any] = [order]
@@ -112,7 +112,7 @@ def decode(doc: bytes) -> Record:
         start, at = at + 1, at + 1 + doc[at]
         rest.append(doc[start:at].decode())
     rest.append(ORDER_TERMS.decode(doc, at) if at < len(doc) else None)
-    return Record(*_NUMBERS.unpack_from(doc, HEAD.size), *rest)
+    return StoredOrder(*_NUMBERS.unpack_from(doc, HEAD.size), *rest)
 
 
 def done(doc: bytes) -> tuple[bool, int] | None:
@@ -132,14 +132,14 @@ def _summary(docs: Sequence[bytes]) -> tuple[int | None, ...]:
     return tuple(min((ns for own, ns in ends if own == kind), default=None) for kind in (0, 1))
 
 
-BLOCKS = Blocks(ORDERS, 5, _summary)
-COLD = Ranked("orders", 9)
+BLOCKS = BlockTable(ORDERS, 5, _summary)
+COLD = RankedColdList("orders", 9)
 """The keys and documents of moved orders, which are all finished."""
-COLD_ALIASES = Ranked("aliases", 9, width=2)
+COLD_ALIASES = RankedColdList("aliases", 9, width=2)
 """Their rows of ALIASES."""
 
 
-def load(db: sa.Connection, keys: Iterable[int]) -> dict[int, Record]:
+def load(db: sa.Connection, keys: Iterable[int]) -> dict[int, StoredOrder]:
     """Load order records by key. Missing orders are left out."""
     return {key: decode(doc) for key, doc in load_documents(db, BLOCKS, COLD, keys).items()}
 
@@ -147,72 +147,79 @@ def load(db: sa.Connection, keys: Iterable[int]) -> dict[int, Record]:
 def key_up_to(db: sa.Connection, low: int, high: int) -> int | None:
     """The highest key in an inclusive range."""
     local = BLOCKS.between(db, low, high, 2, backwards=True)
-    return next((row[0] for row in COLD.scan(db, Span(low, high, backwards=True), local)), None)
+    return next(
+        (row[0] for row in COLD.scan(db, ColdRange(low, high, backwards=True), local)), None
+    )
 
 
-def aliases(db: sa.Connection, row: Row, limit: int) -> list[str]:
+def aliases(db: sa.Connection, row: OrderRow, limit: int) -> list[str]:
     """The last ids that replaces and cancels gave an order, oldest first."""
     newest = ALIASES.select().filter_by(order_id=row.id).order_by(ALIASES.c.place.desc())
     found: Iterable[tuple[Any, ...]] = map(tuple, db.execute(newest.limit(limit)).all())
     if row.record.order.ord_status not in LIVE:
-        found = COLD_ALIASES.scan(db, Span(row.id, row.id, backwards=True), found)
+        found = COLD_ALIASES.scan(db, ColdRange(row.id, row.id, backwards=True), found)
     return [name for _, _, name in islice(found, limit)][::-1]
 
 
-def rows(db: sa.Connection, keys: Iterable[int]) -> dict[int, Row]:
+def rows(db: sa.Connection, keys: Iterable[int]) -> dict[int, OrderRow]:
     """As `load`, with their identities."""
-    found = {key: Row.of(key, record) for key, record in load(db, keys).items()}
-    for link in select_in(db, LINKS, f"id,{','.join(Row._fields[2:])}", found):
-        found[link.id] = Row._make((link.id, found[link.id].record, *link[1:]))
+    found = {key: OrderRow.of(key, record) for key, record in load(db, keys).items()}
+    for link in select_in(db, LINKS, f"id,{','.join(OrderRow._fields[2:])}", found):
+        found[link.id] = OrderRow._make((link.id, found[link.id].record, *link[1:]))
     return found
 
 
-def save(db: sa.Connection, records: Mapping[int, Record]) -> None:
+def save(db: sa.Connection, records: Mapping[int, StoredOrder]) -> None:
     """Insert or update orders. New ones also need their `listed` and `first_name`."""
     BLOCKS.save(db, {key: encode(key, record) for key, record in records.items()})
     links = []
     for key, record in records.items():
         if record.arrived_in or record.left_in or not record.entry_seq:
-            row, order = Row.of(key, record), record.order
+            row, order = OrderRow.of(key, record), record.order
             parcels = record.arrived_in or None, record.left_in or None
             links.append((key, order.member_id, order.account_id, row.listing, *row[2:], *parcels))
     insert(db, LINKS, links, "ON CONFLICT (id) DO UPDATE SET left_in=excluded.left_in")
 
 
-def listed(key: int, record: Record) -> Listed:
+def listed(key: int, record: StoredOrder) -> Listed:
     """An order's entries in the indexes by time, unless LINKS alone lists it."""
     if record.arrived_in or not record.entry_seq:
         return ()
-    row, order, shard = Row.of(key, record), record.order, shard_number(abs(key))
+    row, order, shard = OrderRow.of(key, record), record.order, shard_number(abs(key))
     owner = order.member_id, order.account_id, shard, row.listing
     return [
-        (one, (row.ts_ns, row.place, key)) for one in runs.owned(Index.ORDERS_OF_MEMBER, *owner)
+        (one, (row.ts_ns, row.place, key))
+        for one in time_index.owned(TimeIndex.ORDERS_OF_MEMBER, *owner)
     ]
 
 
-def first_name(key: int, record: Record, place: int) -> Name:
+def first_name(key: int, record: StoredOrder, place: int) -> ClientIdEntry:
     """An order's entry in the index by client order id."""
     is_unnamed = key < 0 and record.reason == RejectReason.DUPLICATE_CL_ORD_ID  # another's id
     order, name = record.order, "" if is_unnamed else record.first_cl_ord_id
-    return Name(order.member_id, name, place, key, record.first_scope, order.account_id)
+    return ClientIdEntry(order.member_id, name, place, key, record.first_scope, order.account_id)
 
 
-def delete(db: sa.Connection, records: Mapping[int, Record]) -> None:
+def delete(db: sa.Connection, records: Mapping[int, StoredOrder]) -> None:
     """Delete orders with all their index entries."""
     BLOCKS.save(db, dict.fromkeys(records))
-    runs.remove(db, (one for key, record in records.items() for one in listed(key, record)))
-    names.remove(db, ((x.order.member_id, x.first_cl_ord_id, key) for key, x in records.items()))
-    delete_aliases(db, records, names.BEGINNING)
+    time_index.remove(db, (one for key, record in records.items() for one in listed(key, record)))
+    client_id_index.remove(
+        db, ((x.order.member_id, x.first_cl_ord_id, key) for key, x in records.items())
+    )
+    delete_aliases(db, records, client_id_index.BEGINNING)
     keys = list(records)
     for at in range(0, len(keys), KEYS_AT_ONCE):
         db.execute(LINKS.delete().where(LINKS.c.id.in_(keys[at : at + KEYS_AT_ONCE])))
 
 
-def delete_aliases(db: sa.Connection, records: Mapping[int, Record], after: int) -> None:
+def delete_aliases(db: sa.Connection, records: Mapping[int, StoredOrder], after: int) -> None:
     """Delete the ids that replaces and cancels gave these orders after some place."""
     keys = list(records)
     for at in range(0, len(keys), KEYS_AT_ONCE):
         own = ALIASES.c.order_id.in_(keys[at : at + KEYS_AT_ONCE]), ALIASES.c.place > after
         found = db.execute(sa.select(ALIASES.c.order_id, ALIASES.c.cl_ord_id).where(*own)).all()
-        names.remove(db, ((records[key].order.member_id, name, key) for key, name in found), after)
+        client_id_index.remove(
+            db, ((records[key].order.member_id, name, key) for key, name in found), after
+        )
         db.execute(ALIASES.delete().where(*own))

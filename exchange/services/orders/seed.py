@@ -8,13 +8,15 @@ from msgspec.structs import replace
 from exchange.engine.port import Engine
 from exchange.model.orders.terms import NO_TERMS
 from exchange.model.store.shards import id_base
-from exchange.services.orders import names, records
-from exchange.services.orders.catalog import Catalog, name_row
+from exchange.services.orders import client_id_index, records
+from exchange.services.orders.catalog import InstrumentCatalog, name_row
 from exchange.services.orders.retention import EXECUTED, UNDO, UNFILLED, raise_horizon
 from exchange.services.orders.schema import KEYS_AT_ONCE, REFERENCE, insert
 
 
-def seed(db: sa.Connection, shard: int, catalog: Catalog, engine: Engine, since_ns: int) -> None:
+def seed(
+    db: sa.Connection, shard: int, catalog: InstrumentCatalog, engine: Engine, since_ns: int
+) -> None:
     """Store an engine's reference data and open orders. Events are complete from `since_ns` on.
 
     The events up to the snapshot may follow: each carries its whole order.
@@ -36,7 +38,7 @@ def seed(db: sa.Connection, shard: int, catalog: Catalog, engine: Engine, since_
         }
         records.save(db, orders)
         ids = (records.first_name(key, record, -key) for key, record in orders.items())
-        names.INDEX.add(db, names.rows_of(ids))
+        client_id_index.INDEX.add(db, client_id_index.rows_of(ids))
         after = views[-1].order.order_id
     for kind in (UNFILLED, EXECUTED):
         raise_horizon(db, shard, kind, since_ns)

@@ -32,7 +32,7 @@ _NUMBERS = sa.select(SEGMENTS.c.number).where(_OWN).order_by(SEGMENTS.c.number)
 _NEWEST = SEGMENTS.select().where(_OWN).order_by(SEGMENTS.c.number.desc()).limit(1)
 
 
-class Segmented(NamedTuple):
+class SegmentedIndex(NamedTuple):
     """An index table that is written in segments, as in a log-structured merge tree.
 
     A table whose first column holds a value below `stride`, plus `stride` times the segment.

@@ -19,13 +19,13 @@ from exchange.rpc.translate import page_token as tokens
 from exchange.rpc.translate.field_checks import identifier, name
 from exchange.rpc.translate.named import named_account, unknown_instrument
 from exchange.services.orders import queries
-from exchange.services.orders.catalog import Catalog
+from exchange.services.orders.catalog import InstrumentCatalog
 from exchange.services.orders.config import Config
-from exchange.services.orders.follower import Follower
+from exchange.services.orders.follower import ShardFollower
 from exchange.services.orders.lost import list_lost
-from exchange.services.orders.messages import Messages
-from exchange.services.orders.paging import Key, Window
-from exchange.services.orders.queries import ID_MAX, RANGES_MAX, Scope
+from exchange.services.orders.messages import MessageBuilder
+from exchange.services.orders.paging import Key, PageWindow
+from exchange.services.orders.queries import ID_MAX, RANGES_MAX, OrderQueryScope
 from exchange.services.runtime import Context, lookups
 from exchange.services.runtime.state.store import Store
 
@@ -44,11 +44,11 @@ class OrderHistoryServicer:
         self,
         ctx: Context[Config],
         store: Store,
-        catalog: Catalog,
-        followers: Mapping[int, Follower],
+        catalog: InstrumentCatalog,
+        followers: Mapping[int, ShardFollower],
     ) -> None:
         self._ctx, self._store, self._catalog, self._followers = ctx, store, catalog, followers
-        self._messages = Messages(catalog, self._names)
+        self._messages = MessageBuilder(catalog, self._names)
         self._turns: WeakValueDictionary[tuple[str, ...], asyncio.Lock] = WeakValueDictionary()
 
     async def GetOrderRecord(
@@ -92,7 +92,7 @@ class OrderHistoryServicer:
         scope = self._scope(request, call, listings)
         seqs = {number: follower.seq for number, follower in self._followers.items()}
 
-        def read(db: sa.Connection, window: Window) -> tuple[pb.ListFillsResponse, Key | None]:
+        def read(db: sa.Connection, window: PageWindow) -> tuple[pb.ListFillsResponse, Key | None]:
             page, following = queries.list_fills(db, self._messages, scope, window, request)
             page.unavailable_shards.extend(dict.fromkeys(down))
             for number, seq in seqs.items():
@@ -107,7 +107,7 @@ class OrderHistoryServicer:
         """Public trades by time."""
         if not request.symbol:
             raise invalid("symbol", "is required")
-        scope = Scope(listings=await self._listings(request.symbol))
+        scope = OrderQueryScope(listings=await self._listings(request.symbol))
         return await self._page(
             call,
             request,
@@ -144,7 +144,7 @@ class OrderHistoryServicer:
         self,
         call: Call,
         request: Any,
-        read: Callable[[sa.Connection, Window], tuple[T, Key | None]],
+        read: Callable[[sa.Connection, PageWindow], tuple[T, Key | None]],
     ) -> T:
         filters = [
             (field.name, str(value))
@@ -152,7 +152,7 @@ class OrderHistoryServicer:
             if not field.name.startswith("page_")
         ]
         period = lookups.period(request) if hasattr(request, "start_time") else range(ID_MAX)
-        window = Window(
+        window = PageWindow(
             (period.start, -ID_MAX),
             (period.stop, -ID_MAX),
             tokens.page_size(request.page_size),
@@ -176,7 +176,7 @@ class OrderHistoryServicer:
 
     def _scope(
         self, request: Any, call: Call, listings: list[int], *, needs_member: bool = True
-    ) -> Scope:
+    ) -> OrderQueryScope:
         directory = self._ctx.directory
         member_id = readable_member_id(call.principal, request.member, directory)
         if member_id == EVERY_MEMBER and (needs_member or request.account):
@@ -186,7 +186,7 @@ class OrderHistoryServicer:
             accounts = [named_account(directory, member_id, request.account).account_id]
         elif listings and member_id and len(directory.account_ids(member_id)) <= RANGES_MAX:
             accounts = list(directory.account_ids(member_id))
-        return Scope(member_id, accounts, listings)
+        return OrderQueryScope(member_id, accounts, listings)
 
     async def _listings(self, symbol: str, down: list[str] | None = None) -> list[int]:
         """Catch up with the shards that matter for a symbol ("" = all); returns its listings."""
@@ -206,7 +206,7 @@ class OrderHistoryServicer:
     async def _catch_up(self, shards: Iterable[int], down: list[str] | None = None) -> None:
         """Raises NotServing, except for shards that are down if there is a list for them."""
 
-        async def reach(follower: Follower) -> None:
+        async def reach(follower: ShardFollower) -> None:
             shard = follower.shard
             await shard.if_up(follower.catch_up())
             if shard.is_down and down is None:

@@ -17,13 +17,13 @@ from exchange.model.event import EventKind, Trade
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.model.store.shards import id_base, shard_number
 from exchange.model.wire.codec import encode_event, event_at
-from exchange.services.orders import runs
-from exchange.services.orders.blocks import HEAD, Blocks, document, documents, load_documents
+from exchange.services.orders import time_index
+from exchange.services.orders.blocks import HEAD, BlockTable, document, documents, load_documents
 from exchange.services.orders.paging import Entry
-from exchange.services.orders.runs import NEIGHBOUR_BITS, Index, List
 from exchange.services.orders.schema import REVISIONS, TRADES, insert
+from exchange.services.orders.time_index import NEIGHBOUR_BITS, IndexList, TimeIndex
 from exchange.services.runtime.cluster.venue_directory import venue_id
-from exchange.services.runtime.cold.lists import Ranked, Span
+from exchange.services.runtime.cold.lists import ColdRange, RankedColdList
 
 Revision = TradeBusted | TradeCorrected
 Execution = Trade | Revision
@@ -33,7 +33,7 @@ _EVENT_AT = HEAD.size + _TIMES.size
 _KIND_AND_ID = Struct(f"<{_EVENT_AT + 2}xB5xQ")
 
 
-class Row(NamedTuple):
+class StoredTrade(NamedTuple):
     """A trade, bust or correction as the order store keeps it."""
 
     place: int
@@ -42,7 +42,7 @@ class Row(NamedTuple):
     event: Execution
 
     @classmethod
-    def of(cls, place: int, doc: bytes) -> Row:
+    def of(cls, place: int, doc: bytes) -> StoredTrade:
         """From its document."""
         ts_ns, log_index = _TIMES.unpack_from(doc, HEAD.size)
         return cls(place, ts_ns, log_index, cast("Execution", event_at(doc, _EVENT_AT)))
@@ -65,39 +65,39 @@ def _summary(docs: Sequence[bytes]) -> tuple[int | None]:
     return (next(ids, None),)
 
 
-BLOCKS = Blocks(TRADES, 7, _summary)
-COLD = Ranked("trades", 12)
+BLOCKS = BlockTable(TRADES, 7, _summary)
+COLD = RankedColdList("trades", 12)
 """The places and documents of moved events. They move in the order of their shard."""
-COLD_IDS = Ranked("trade ids", 12)
+COLD_IDS = RankedColdList("trade ids", 12)
 """The id and place of each moved trade."""
 
 
-def load(db: sa.Connection, places: Iterable[int]) -> dict[int, Row]:
+def load(db: sa.Connection, places: Iterable[int]) -> dict[int, StoredTrade]:
     """Load trade rows by their event's place. Missing events are left out."""
     found = load_documents(db, BLOCKS, COLD, places)
-    return {place: Row.of(place, doc) for place, doc in found.items()}
+    return {place: StoredTrade.of(place, doc) for place, doc in found.items()}
 
 
-def first_rows(db: sa.Connection, shard: int, after_seq: int, blocks: int) -> list[Row]:
+def first_rows(db: sa.Connection, shard: int, after_seq: int, blocks: int) -> list[StoredTrade]:
     """The first few events of a shard after some event; none only if there are none."""
     span = id_base(shard) + after_seq + 1, id_base(shard + 1) - 1
-    docs = list(islice(COLD.scan(db, Span(*span)), blocks << BLOCKS.bits))
-    return [Row.of(*one) for one in docs or BLOCKS.between(db, *span, blocks + 1)]
+    docs = list(islice(COLD.scan(db, ColdRange(*span)), blocks << BLOCKS.bits))
+    return [StoredTrade.of(*one) for one in docs or BLOCKS.between(db, *span, blocks + 1)]
 
 
-def up_to(db: sa.Connection, trade_id: int) -> Row | None:
+def up_to(db: sa.Connection, trade_id: int) -> StoredTrade | None:
     """The trade with an id, or else the one of that shard with the next lower id."""
     first, span = TRADES.c.first_trade_id, (id_base(shard_number(trade_id)), trade_id)
     query = sa.select(TRADES.c.data).where(first.between(*span))
     block = db.scalar(query.order_by(first.desc()).limit(1)) or b""
-    rows = [Row.of(*one) for one in documents(block)][::-1]
+    rows = [StoredTrade.of(*one) for one in documents(block)][::-1]
     if found := next((x for x in rows if not x.is_revision and x.event.trade_id <= trade_id), None):
         return found
-    moved = next(COLD_IDS.scan(db, Span(*span, backwards=True)), None)
+    moved = next(COLD_IDS.scan(db, ColdRange(*span, backwards=True)), None)
     return load(db, [moved[1]])[moved[1]] if moved else None
 
 
-def revisions(db: sa.Connection, rows: Iterable[Row]) -> Mapping[int, Revision]:
+def revisions(db: sa.Connection, rows: Iterable[StoredTrade]) -> Mapping[int, Revision]:
     """The last bust or correction of each of these trades that has one, by trade id."""
     ids = {row.event.trade_id for row in rows}
     places = db.scalars(sa.select(REVISIONS.c.place).where(REVISIONS.c.trade_id.in_(ids))).all()
@@ -105,7 +105,7 @@ def revisions(db: sa.Connection, rows: Iterable[Row]) -> Mapping[int, Revision]:
     return {event.trade_id: cast("Revision", event) for event in found}
 
 
-def save(db: sa.Connection, rows: Sequence[Row]) -> None:
+def save(db: sa.Connection, rows: Sequence[StoredTrade]) -> None:
     """Insert events. They also need their `listed`."""
     docs = {
         place: document(place, _TIMES.pack(ts_ns, log_index), encode_event(event, 0))
@@ -115,21 +115,21 @@ def save(db: sa.Connection, rows: Sequence[Row]) -> None:
     insert(db, REVISIONS, [(row.place, row.event.trade_id) for row in rows if row.is_revision])
 
 
-def listed(rows: Iterable[Row]) -> Iterator[tuple[List, Entry]]:
+def listed(rows: Iterable[StoredTrade]) -> Iterator[tuple[IndexList, Entry]]:
     """The entries of some events in the indexes by time."""
     for row in rows:
         place, listing = row.place, row.listing
         if not row.is_revision:
-            yield List(Index.TRADES, listing), (row.ts_ns, place, row.event.trade_id)
+            yield IndexList(TimeIndex.TRADES, listing), (row.ts_ns, place, row.event.trade_id)
         for fill_id, order in enumerate((row.event.buy, row.event.sell), 2 * place):
             owner = order.member_id, order.account_id, shard_number(place), listing
-            by_order = List(Index.FILLS_OF_ORDERS, order.order_id >> NEIGHBOUR_BITS)
-            for own in (*runs.owned(Index.FILLS_OF_MEMBER, *owner), by_order):
+            by_order = IndexList(TimeIndex.FILLS_OF_ORDERS, order.order_id >> NEIGHBOUR_BITS)
+            for own in (*time_index.owned(TimeIndex.FILLS_OF_MEMBER, *owner), by_order):
                 yield own, (row.ts_ns, fill_id, order.order_id)
 
 
-def delete(db: sa.Connection, rows: Sequence[Row]) -> None:
+def delete(db: sa.Connection, rows: Sequence[StoredTrade]) -> None:
     """Delete consecutive events of one shard, with their index entries."""
     BLOCKS.save(db, dict.fromkeys(row.place for row in rows))
-    runs.remove(db, listed(rows))
+    time_index.remove(db, listed(rows))
     db.execute(REVISIONS.delete().where(REVISIONS.c.place.between(rows[0].place, rows[-1].place)))

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Iterator
 from struct import Struct
 
 from exchange.services.orders import records
-from exchange.services.orders.records import Record
+from exchange.services.orders.records import StoredOrder
 
-Change = tuple[int, int, Record | None]
+Change = tuple[int, int, StoredOrder | None]
 """An event's sequence number, an order's key, and its state before; None if it was new."""
 
 _HEAD = Struct("<QqH")  # the last is the length of the document that follows

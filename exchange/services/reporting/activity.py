@@ -13,11 +13,11 @@ from exchange.model.enums import CancelReason
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.forced import FORCED_SOURCES
 from exchange.model.units import CASH_DECIMALS
-from exchange.services.reporting.job import Job, Listing
+from exchange.services.reporting.job import Listing, ReportJob
 from exchange.services.runtime.lookups import member_name
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.history.archive import Archive
+    from exchange.services.runtime.history.archive import HistoryArchive
 
 LARGE_PERCENT = 5
 COUNTED_CANCELS = {
@@ -29,7 +29,7 @@ COUNTED_CANCELS = {
 }
 
 
-def order_to_trade(job: Job, archive: Archive) -> None:
+def order_to_trade(job: ReportJob, archive: HistoryArchive) -> None:
     """Per member and instrument: messages over trades less one, by count and by volume."""
     totals: dict[tuple[int, Listing], Counter[str]] = defaultdict(Counter)
     for seq, _, event in job.events(archive, e.Accepted, e.Replaced, e.Canceled, e.Trade):
@@ -58,7 +58,7 @@ def order_to_trade(job: Job, archive: Archive) -> None:
     )
 
 
-def large_positions(job: Job, engine: Engine) -> None:
+def large_positions(job: ReportJob, engine: Engine) -> None:
     """Members whose long or short accounts reach the threshold, or 5% of the open interest."""
     held: dict[int, dict[int, list[int]]] = defaultdict(lambda: defaultdict(lambda: [0, 0]))
     members = {account.account_id: account.member_id for account in engine.accounts()}

@@ -6,17 +6,19 @@ from collections.abc import Iterator
 from decimal import Decimal
 from typing import TYPE_CHECKING
 
-from exchange.client.away_fill import Booking, bookings
+from exchange.client.away_fill import AwayFillBooking, bookings
 from exchange.model.market.instrument import Instrument
 from exchange.schedule.moments import show_moment
-from exchange.services.reporting.job import Job
+from exchange.services.reporting.job import ReportJob
 from exchange.services.runtime.lookups import account_names
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.history.archive import Archive
+    from exchange.services.runtime.history.archive import HistoryArchive
 
 
-def booked(job: Job, archive: Archive) -> Iterator[tuple[int, Instrument, Booking]]:
+def booked(
+    job: ReportJob, archive: HistoryArchive
+) -> Iterator[tuple[int, Instrument, AwayFillBooking]]:
     """The member, instrument and booking of each one that the filters admit."""
     for batch in job.batches(archive):
         for (seq, *_), booking in bookings(batch):
@@ -29,7 +31,7 @@ def booked(job: Job, archive: Archive) -> Iterator[tuple[int, Instrument, Bookin
                 yield account.member_id, instrument, booking
 
 
-def write(job: Job, archive: Archive) -> None:
+def write(job: ReportJob, archive: HistoryArchive) -> None:
     """One row for each child order that traded."""
     rows = (
         (

@@ -21,11 +21,11 @@ from exchange.model.enums import (
 )
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_SCALE, NS_PER_MS, NS_PER_S
-from exchange.services.reporting.job import Job, Listing
+from exchange.services.reporting.job import Listing, ReportJob
 from exchange.services.runtime.history.files import time_of
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.history.archive import Archive
+    from exchange.services.runtime.history.archive import HistoryArchive
 
 SIZES = (0, 250, 1000, 5000, 10_000, 20_000, 50_000, 200_000)
 HORIZONS_S = {"realized_spread_1s": 1, "realized_spread_1m": 60, "realized_spread_5m": 300}
@@ -58,7 +58,7 @@ def is_exit_sized(event: object) -> bool:
 class _Statistics:
     """Accumulates the basic execution quality report from a period's events."""
 
-    def __init__(self, job: Job, market: PublicMarket) -> None:
+    def __init__(self, job: ReportJob, market: PublicMarket) -> None:
         self._job = job
         self._quotes: dict[int, tuple[int, ...]] = {}
         self._phases: dict[int, int] = {}
@@ -156,14 +156,14 @@ class _Statistics:
             )
 
 
-def opening_market(job: Job, archive: Archive) -> PublicMarket:
+def opening_market(job: ReportJob, archive: HistoryArchive) -> PublicMarket:
     """Books and phases at the start of the period."""
     start_ns = job.period.start
     is_inside = start_ns > time_of(archive.segments[0])
     return archive.market_at(start_ns - 1) if is_inside else PublicMarket(archive.image(start_ns))
 
 
-def write(job: Job, archive: Archive) -> None:
+def write(job: ReportJob, archive: HistoryArchive) -> None:
     """A row for each instrument, order type and size. Averages are weighted by quantity."""
     statistics = _Statistics(job, opening_market(job, archive))
     orders = e.Accepted, e.Replaced, e.Restated, e.Canceled, e.Expired

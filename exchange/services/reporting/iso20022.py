@@ -14,7 +14,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.order_state import OrderState
-from exchange.services.reporting.job import Job
+from exchange.services.reporting.job import ReportJob
 
 Tree = dict[str, Any]
 """Children by path, in schema order. A name may carry attributes; None and "" are left out."""
@@ -39,7 +39,7 @@ def xml(tree: Any) -> str:
     return "".join(parts)
 
 
-def write_document(job: Job, message: str, root: str, lines: Iterable[str]) -> None:
+def write_document(job: ReportJob, message: str, root: str, lines: Iterable[str]) -> None:
     """Write a message, which the schemas allow only with at least one record."""
     namespace = f"urn:iso:std:iso:20022:tech:xsd:{message}"
     start = ['<?xml version="1.0" encoding="UTF-8"?>', f'<Document xmlns="{namespace}"><{root}>']
@@ -50,7 +50,7 @@ def write_document(job: Job, message: str, root: str, lines: Iterable[str]) -> N
         job.problems.add("there is nothing to report; widen the period or the filters")
 
 
-def lei(job: Job, member_id: int) -> str:
+def lei(job: ReportJob, member_id: int) -> str:
     """A member's LEI."""
     member = job.directory.member(member_id)
     if member and not member.lei:
@@ -58,7 +58,7 @@ def lei(job: Job, member_id: int) -> str:
     return member.lei if member else ""
 
 
-def isin(job: Job, instrument: Instrument) -> str:
+def isin(job: ReportJob, instrument: Instrument) -> str:
     """An instrument's ISIN."""
     if not instrument.isin:
         job.problems.add(f"instrument {instrument.symbol} has no ISIN")
@@ -70,7 +70,7 @@ def capacity(order: OrderState) -> str:
     return next((code for flag, code in _CAPACITIES.items() if order.flags & flag.value), "")
 
 
-def price(job: Job, instrument: Instrument, units: int) -> Tree:
+def price(job: ReportJob, instrument: Instrument, units: int) -> Tree:
     """A price: in percent for a bond, otherwise in currency."""
     if units <= 0:
         return {}
@@ -82,7 +82,7 @@ def price(job: Job, instrument: Instrument, units: int) -> Tree:
     return {"MntryVal": {f"Amt {_currency(job, instrument)}": amount, "Sgn": sign}}
 
 
-def quantity(job: Job, instrument: Instrument, units: int) -> Tree:
+def quantity(job: ReportJob, instrument: Instrument, units: int) -> Tree:
     """A quantity: the nominal value of a bond, otherwise units."""
     face = instrument.bond.face_value
     text = decimal_text(units * (face or 1), instrument.qty_decimals)
@@ -90,13 +90,13 @@ def quantity(job: Job, instrument: Instrument, units: int) -> Tree:
     return {name: _fitted(job, instrument, text, 18, 5 if face else 17)} if units >= 0 else {}
 
 
-def _currency(job: Job, instrument: Instrument) -> str:
+def _currency(job: ReportJob, instrument: Instrument) -> str:
     if not re.fullmatch(r"[A-Z]{3}", code := instrument.currency):
         job.problems.add(f"{instrument.symbol} is quoted in {code}, not a three-letter currency")
     return f'Ccy="{code}"'
 
 
-def _fitted(job: Job, instrument: Instrument, text: str, digits: int, decimals: int) -> str:
+def _fitted(job: ReportJob, instrument: Instrument, text: str, digits: int, decimals: int) -> str:
     whole, _, fraction = text.lstrip("-0").partition(".")
     if len(whole + fraction) > digits or len(fraction) > decimals:
         job.problems.add(

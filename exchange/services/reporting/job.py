@@ -28,7 +28,7 @@ from exchange.services.runtime.history.files import overlapping, seq_of, time_of
 from exchange.services.runtime.peers.parties import Parties
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.history.archive import Archive
+    from exchange.services.runtime.history.archive import HistoryArchive
 
 ORDER_EVENTS = (
     e.Accepted,
@@ -57,7 +57,7 @@ class Listing(NamedTuple):
 
 
 @dataclass
-class Job:
+class ReportJob:
     """One regulatory report being built: its period, scope, output and problems.
 
     `problems` fail the report. `defaults` counts the records that get a warning.
@@ -80,7 +80,7 @@ class Job:
     defaults: Counter[str] = field(default_factory=Counter)
     past: Directory = field(default_factory=Directory)
 
-    def read_terms(self, archive: Archive) -> None:
+    def read_terms(self, archive: HistoryArchive) -> None:
         """Fill `past` from the history, which also has the changes that no record tells of."""
         last_ns = self.period.stop - 1
         if files := overlapping(archive.segments, self.period.start, last_ns):
@@ -111,7 +111,7 @@ class Job:
         return [one for one in orders if self.covers(one.member_id, one.instrument_id)]
 
     def events(
-        self, archive: Archive, *classes: type, with_arrivals: bool = False
+        self, archive: HistoryArchive, *classes: type, with_arrivals: bool = False
     ) -> Iterator[tuple[int, int, Any]]:
         """Sequence number, time and event, for the period.
 
@@ -129,7 +129,7 @@ class Job:
                 if not is_repeated:
                     yield seq, batch.head.ts_ns, event
 
-    def batches(self, archive: Archive) -> Iterator[EventBatch]:
+    def batches(self, archive: HistoryArchive) -> Iterator[EventBatch]:
         """The event batches of the report's period."""
         first, last_ns = archive.segments[0], self.period.stop - 1
         if seq_of(first) > 1 and self.period.start < time_of(first):
@@ -140,7 +140,7 @@ class Job:
                     yield batch
 
     def order_events(
-        self, archive: Archive, *classes: type, with_arrivals: bool = False
+        self, archive: HistoryArchive, *classes: type, with_arrivals: bool = False
     ) -> Iterator[tuple[int, int, Any, e.OrderState, OrderTerms]]:
         """As `events`, once for each admitted order, with its terms if the period shows them."""
         known: dict[int, OrderTerms] = {}

@@ -16,11 +16,11 @@ from exchange.model.wire.records import EVENT_KIND
 from exchange.schedule.moments import show_moment
 from exchange.services.audit.records import WORDS, algo_id
 from exchange.services.reporting.iso20022 import capacity
-from exchange.services.reporting.job import AMENDMENTS, ORDER_EVENTS, Job
+from exchange.services.reporting.job import AMENDMENTS, ORDER_EVENTS, ReportJob
 from exchange.services.runtime.lookups import account_names, member_name, shown_qty
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.history.archive import Archive
+    from exchange.services.runtime.history.archive import HistoryArchive
 
 _INSTRUCTIONS = [(flag.value, flag.name) for flag in OrderFlag if flag != OrderFlag.PRICE_SCALED]
 _KEYS = {
@@ -32,7 +32,7 @@ _KEYS = {
 }
 
 
-def write(job: Job, archive: Archive) -> None:
+def write(job: ReportJob, archive: HistoryArchive) -> None:
     """Fields without a value are left out."""
     directory = job.directory
     events = job.order_events(archive, *ORDER_EVENTS, *AMENDMENTS, with_arrivals=True)

@@ -14,10 +14,10 @@ from exchange.schedule.moments import show_moment
 from exchange.services.audit.records import WORDS
 from exchange.services.reporting import iso20022 as iso
 from exchange.services.reporting import people
-from exchange.services.reporting.job import ORDER_EVENTS, Job
+from exchange.services.reporting.job import ORDER_EVENTS, ReportJob
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.history.archive import Archive
+    from exchange.services.runtime.history.archive import HistoryArchive
 
 _CODES: dict[type, str] = {
     e.Accepted: "NEWO",
@@ -37,12 +37,12 @@ _VALIDITY = {"DAY": "DAVY", "GTC": "GTCV", "IOC": "IOCV", "FOK": "FOKV", "GTD": 
 _SIDES: dict[int, str] = {Side.BUY: "BUYI", Side.SELL: "SELL"}
 
 
-def write(job: Job, archive: Archive) -> None:
+def write(job: ReportJob, archive: HistoryArchive) -> None:
     """Orders for an unknown symbol belong to no book and are left out."""
     iso.write_document(job, "auth.113.001.01", "OrdrBookRpt", _lines(job, archive))
 
 
-def _lines(job: Job, archive: Archive) -> Iterator[str]:
+def _lines(job: ReportJob, archive: HistoryArchive) -> Iterator[str]:
     for seq, ts_ns, event, order, terms in job.order_events(archive, *ORDER_EVENTS):
         if not (instrument := job.instrument(order.instrument_id, seq)):
             continue
@@ -93,7 +93,7 @@ def _is_departure(event: object) -> bool:
     return isinstance(event, e.Canceled) and event.reason == CancelReason.MOVED
 
 
-def _client(job: Job, order: e.OrderState) -> iso.Tree:
+def _client(job: ReportJob, order: e.OrderState) -> iso.Tree:
     client = people.client(job, order)
     return _actor(client.national_id) or {"LEI": client.lei}
 
@@ -105,7 +105,7 @@ def _actor(who: str) -> iso.Tree:
 
 
 def _data(
-    job: Job, instrument: Instrument, event: Any, order: e.OrderState, more: OrderTerms
+    job: ReportJob, instrument: Instrument, event: Any, order: e.OrderState, more: OrderTerms
 ) -> iso.Tree:
     capacity, kind = people.capacity(job, order), WORDS["ord_type"].get(order.ord_type, "")
     waits = "STOP" in kind or kind.endswith("IF_TOUCHED")

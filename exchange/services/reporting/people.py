@@ -6,7 +6,7 @@ from exchange.api.v1.party_service_pb2 import Party
 from exchange.model.orders.order_state import OrderState
 from exchange.services.audit.records import algo_id
 from exchange.services.reporting import iso20022 as iso
-from exchange.services.reporting.job import Job
+from exchange.services.reporting.job import ReportJob
 from exchange.services.runtime.lookups import account_names, member_name, party_name
 from exchange.services.runtime.peers.parties import CONCAT
 
@@ -14,22 +14,22 @@ FOR_CLIENT = frozenset({"AOTC", "MTCH"})
 _CAPACITIES = {"agency": "AOTC", "principal": "DEAL", "riskless_principal": "MTCH"}
 
 
-def firm(job: Job, order: OrderState) -> Party:
+def firm(job: ReportJob, order: OrderState) -> Party:
     """The member."""
     return job.parties[member_name(job.directory, order.member_id)]
 
 
-def holder(job: Job, order: OrderState) -> Party:
+def holder(job: ReportJob, order: OrderState) -> Party:
     """The holder of the order's account."""
     return job.parties[party_name(job.directory, order.account_id)]
 
 
-def capacity(job: Job, order: OrderState) -> str:
+def capacity(job: ReportJob, order: OrderState) -> str:
     """The order's, else its account's; "" if neither states one."""
     return iso.capacity(order) or _CAPACITIES.get(holder(job, order).capacity, "")
 
 
-def client(job: Job, order: OrderState) -> Party:
+def client(job: ReportJob, order: OrderState) -> Party:
     """For whom an agency or riskless order is. It has an LEI or a national id, or is a problem."""
     party, account = holder(job, order), "/".join(account_names(job.directory, order.account_id))
     if party.lei or party.national_id:
@@ -39,7 +39,7 @@ def client(job: Job, order: OrderState) -> Party:
     return Party(party=party.party, lei=lei)
 
 
-def decision_maker(job: Job, order: OrderState, code: str) -> str:
+def decision_maker(job: ReportJob, order: OrderState, code: str) -> str:
     """SCHEME:ID of who decided at the member. For a client, only its own entry counts."""
     party, member = holder(job, order), firm(job, order)
     if code in FOR_CLIENT:
@@ -47,7 +47,7 @@ def decision_maker(job: Job, order: OrderState, code: str) -> str:
     return party.decision_maker or member.decision_maker
 
 
-def executor(job: Job, order: OrderState) -> tuple[str, str]:
+def executor(job: ReportJob, order: OrderState) -> tuple[str, str]:
     """SCHEME:ID of who executed the order, and the country of the branch."""
     member = firm(job, order)
     if algo := algo_id(order.cl_ord_id):

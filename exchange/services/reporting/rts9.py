@@ -12,11 +12,11 @@ from exchange.model.orders.forced import FORCED_SOURCES
 from exchange.model.units import NS_PER_S
 from exchange.schedule.moments import show_moment
 from exchange.services.reporting.activity import COUNTED_CANCELS
-from exchange.services.reporting.job import Job, Listing
+from exchange.services.reporting.job import Listing, ReportJob
 from exchange.services.runtime.lookups import member_name
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.history.archive import Archive
+    from exchange.services.runtime.history.archive import HistoryArchive
 
 SESSION_MAX_NS = 86_400 * NS_PER_S
 _EVENTS = (e.Accepted, e.Replaced, e.Restated, e.Canceled, e.Expired, e.Trade)
@@ -27,7 +27,7 @@ _HEADINGS = (
 )
 
 
-def write(job: Job, archive: Archive) -> None:
+def write(job: ReportJob, archive: HistoryArchive) -> None:
     """A session starts with the period, an opening or a trading day, and lasts at most 24 hours."""
     totals: dict[tuple[int, int, Listing], Counter[str]] = defaultdict(Counter)
     day_ns, opened_ns = job.period.start, dict[int, int]()

@@ -29,11 +29,11 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import CASH_SCALE
 from exchange.services.reporting.execution_quality import SIZES, is_exit_sized, opening_market
-from exchange.services.reporting.job import Job, Listing
+from exchange.services.reporting.job import Listing, ReportJob
 from exchange.services.reporting.rule605_measures import HEADINGS, HORIZONS_NS, Measures, Quote
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.history.archive import Archive
+    from exchange.services.runtime.history.archive import HistoryArchive
 
 _ROUND_LOTS = ((250, 100), (1000, 40), (10_000, 10))
 """Up to a price, so many shares; above the last, one."""
@@ -47,7 +47,7 @@ _EVENTS = (e.Accepted, e.Replaced, e.Restated, e.Triggered, e.Canceled, e.Expire
 
 
 @dataclass(slots=True)
-class _Covered:
+class _CoveredOrder:
     """An order that the Rule 605 report covers, with the quote when it became executable."""
 
     measures: Measures
@@ -75,17 +75,19 @@ class _Statistics:
     `_quotes` keeps the last valid quote of continuous trading, for horizons past its end.
     """
 
-    def __init__(self, job: Job, market: PublicMarket) -> None:
+    def __init__(self, job: ReportJob, market: PublicMarket) -> None:
         self._job = job
         self._books: dict[int, Quote] = {}
         self._continuous: set[int] = set()
         self._quotes: dict[int, Quote] = {}
         self._groups: dict[tuple[Listing, str, int, str], Measures] = {}
-        self._covered: dict[int, _Covered] = {}
+        self._covered: dict[int, _CoveredOrder] = {}
         self._triggered: set[int] = set()
         self._waiting: dict[int, tuple[int, e.OrderState]] = {}
         self._heaps: dict[tuple[int, int], list[tuple[int, int, int]]] = defaultdict(list)
-        self._fills = {name: deque[tuple[int, _Covered, int, int, int]]() for name in HORIZONS_NS}
+        self._fills = {
+            name: deque[tuple[int, _CoveredOrder, int, int, int]]() for name in HORIZONS_NS
+        }
         for number in (one.instrument_id for one in market.directory.instruments()):
             bids, asks = market.books.depth(number, 1)
             if bids and asks:
@@ -199,7 +201,7 @@ class _Statistics:
         )
         measures = self._groups.get(key) or self._groups.setdefault(key, Measures(listed))
         measures.sums["orders"] += 1
-        covered = self._covered[order.order_id] = _Covered(
+        covered = self._covered[order.order_id] = _CoveredOrder(
             measures, ts_ns, sign, quote, is_compared, listed, price, order.order_qty
         )
         covered.count(order.leaves_qty)
@@ -212,7 +214,7 @@ class _Statistics:
             return "round_lot"
         return "odd_lot" if shares else "fractional"
 
-    def _execute(self, ts_ns: int, order: _Covered, trade: e.Trade) -> None:
+    def _execute(self, ts_ns: int, order: _CoveredOrder, trade: e.Trade) -> None:
         measures, delay_ns = order.measures, ts_ns - order.ts_ns
         measures.sums["executed_orders"] += not order.executed
         measures.execute(trade.qty, delay_ns, order.quote)
@@ -230,7 +232,7 @@ class _Statistics:
             yield key[0].symbol, *key[1:], *self._groups[key].cells()
 
 
-def write(job: Job, archive: Archive) -> None:
+def write(job: ReportJob, archive: HistoryArchive) -> None:
     """A row for each instrument, order type, order value and lot size."""
     statistics = _Statistics(job, opening_market(job, archive))
     for seq, ts_ns, event in job.events(archive, *_EVENTS, e.BboChanged, e.PhaseChanged):

@@ -31,13 +31,13 @@ from exchange.services.reporting import (
     transactions,
 )
 from exchange.services.reporting.config import Config
-from exchange.services.reporting.job import Job
+from exchange.services.reporting.job import ReportJob
 from exchange.services.runtime import Context, lookups
 from exchange.services.runtime.peers.history_reading import with_archive
 from exchange.services.runtime.peers.parties import home_client, load_parties
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.history.archive import Archive
+    from exchange.services.runtime.history.archive import HistoryArchive
 
 PART_BYTES = 1 << 20
 PROBLEMS_SHOWN = 30
@@ -77,7 +77,7 @@ class ReportingServicer:
         instrument = lookups.instrument_id(ctx.directory, request.symbol)
         threshold = Decimal(request.threshold) if request.threshold else None
         with TemporaryFile(dir=ctx.data_dir) as file:
-            job = Job(ctx.config, ctx.directory, file, period, member, instrument, threshold)
+            job = ReportJob(ctx.config, ctx.directory, file, period, member, instrument, threshold)
             job.is_regulatory, job.accrued = is_regulatory, _AccruedInterest(ctx)
             if extension == "xml":
                 job.parties = await load_parties(ctx)
@@ -130,7 +130,9 @@ class _AccruedInterest:
             return None
 
 
-def _write(write: Callable[[Job, Archive], None], job: Job, archive: Archive) -> None:
+def _write(
+    write: Callable[[ReportJob, HistoryArchive], None], job: ReportJob, archive: HistoryArchive
+) -> None:
     job.read_terms(archive)
     write(job, archive)
 

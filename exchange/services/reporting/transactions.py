@@ -20,18 +20,18 @@ from exchange.model.units import CASH_DECIMALS
 from exchange.schedule.moments import show_moment
 from exchange.services.reporting import away_fills, content_rules, people
 from exchange.services.reporting import iso20022 as iso
-from exchange.services.reporting.job import AMENDMENTS, Job
+from exchange.services.reporting.job import AMENDMENTS, ReportJob
 from exchange.services.runtime.history.files import time_of
 from exchange.services.runtime.peers.parties import CCP, VENUE
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.history.archive import Archive
+    from exchange.services.runtime.history.archive import HistoryArchive
 
 NAME_MAX = 140
 _SHORT = {OrderFlag.SHORT_EXEMPT: "SSEX", OrderFlag.SHORT_SELL: "SESH"}
 
 
-class _Deal(NamedTuple):
+class _ReportedSide(NamedTuple):
     """One side of a trade in a MiFID transaction report. An away fill has the `trade_id` 0."""
 
     trade_id: int
@@ -41,12 +41,12 @@ class _Deal(NamedTuple):
     counterparty_lei: str
 
 
-def write(job: Job, archive: Archive) -> None:
+def write(job: ReportJob, archive: HistoryArchive) -> None:
     """A bust cancels a report. A correction cancels it and reports again, as of the trade."""
     iso.write_document(job, "auth.016.001.03", "FinInstrmRptgTxRpt", _lines(job, archive))
 
 
-def _lines(job: Job, archive: Archive) -> Iterator[str]:
+def _lines(job: ReportJob, archive: HistoryArchive) -> Iterator[str]:
     originals = _originals(job, archive)
     for seq, now_ns, trade in job.events(archive, Trade, *AMENDMENTS):
         ts_ns, instrument = originals.get(trade.trade_id) or (
@@ -66,12 +66,12 @@ def _lines(job: Job, archive: Archive) -> Iterator[str]:
                 job.records += 1
                 other = trade.sell if order is trade.buy else trade.buy
                 against = job.parties[CCP].lei or iso.lei(job, other.member_id)
-                deal = _Deal(trade.trade_id, ts_ns, trade.price, trade.qty, against)
+                deal = _ReportedSide(trade.trade_id, ts_ns, trade.price, trade.qty, against)
                 yield iso.xml({"Tx/New": ids | _new(job, instrument, deal, order)})
     yield from _away_lines(job, archive)
 
 
-def _away_lines(job: Job, archive: Archive) -> Iterator[str]:
+def _away_lines(job: ReportJob, archive: HistoryArchive) -> Iterator[str]:
     """The member dealt off venue with this exchange's operator, which dealt at the other venue."""
     operator = job.parties[VENUE].lei or job.config.venue_lei
     for member_id, instrument, (fill, account_id, child_id) in away_fills.booked(job, archive):
@@ -93,14 +93,14 @@ def _away_lines(job: Job, archive: Archive) -> Iterator[str]:
             instrument.price_decimals
         )
         qty = parse_units(fill.qty, instrument.qty_decimals)
-        deal = _Deal(0, fill.time_ns, round(price) + instrument.price_offset, qty, operator)
+        deal = _ReportedSide(0, fill.time_ns, round(price) + instrument.price_offset, qty, operator)
         reference = re.sub("[^A-Z0-9]", "", child_id.rpartition(":")[2].upper())
         ids = _ids(job, f"{instrument.mic}R{reference}", member_id)
         job.records += 1
         yield iso.xml({"Tx/New": ids | _new(job, instrument, deal, OrderState(**unknown | known))})
 
 
-def _ids(job: Job, reference: str, member_id: int) -> iso.Tree:
+def _ids(job: ReportJob, reference: str, member_id: int) -> iso.Tree:
     firm = iso.lei(job, member_id)
     return {
         "TxId": reference,
@@ -110,7 +110,7 @@ def _ids(job: Job, reference: str, member_id: int) -> iso.Tree:
     }
 
 
-def _originals(job: Job, archive: Archive) -> dict[int, tuple[int, Instrument | None]]:
+def _originals(job: ReportJob, archive: HistoryArchive) -> dict[int, tuple[int, Instrument | None]]:
     """The time and terms of the trades that are corrected in the period."""
     wanted = {
         one.trade_id for _, _, one in job.events(archive, TradeCorrected) if job.orders_in(one)
@@ -129,7 +129,9 @@ def _originals(job: Job, archive: Archive) -> dict[int, tuple[int, Instrument | 
     return times
 
 
-def _new(job: Job, instrument: Instrument, trade: _Deal, order: OrderState) -> iso.Tree:
+def _new(
+    job: ReportJob, instrument: Instrument, trade: _ReportedSide, order: OrderState
+) -> iso.Tree:
     member, ccp_lei = people.firm(job, order), job.parties[CCP].lei
     if not (capacity := people.capacity(job, order)):
         capacity = job.config.default_capacity
@@ -186,7 +188,9 @@ def _new(job: Job, instrument: Instrument, trade: _Deal, order: OrderState) -> i
     return report
 
 
-def _own_side(job: Job, order: OrderState, capacity: str, *, is_discretionary: bool) -> iso.Tree:
+def _own_side(
+    job: ReportJob, order: OrderState, capacity: str, *, is_discretionary: bool
+) -> iso.Tree:
     firm = iso.lei(job, order.member_id)
     if capacity not in people.FOR_CLIENT:
         return {"AcctOwnr": {"Id": {"LEI": firm}}}
@@ -212,7 +216,7 @@ def _actor(who: str, country: str) -> iso.Tree:
     return {"Prsn": {"CtryOfBrnch": country, "Othr": people.identification(who)}} if who else {}
 
 
-def _net_amount(job: Job, instrument: Instrument, trade: _Deal) -> str:
+def _net_amount(job: ReportJob, instrument: Instrument, trade: _ReportedSide) -> str:
     """What the buyer of a bond pays, without fees."""
     if not instrument.bond.face_value:
         return ""

@@ -23,7 +23,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.store.shards import shard_number
 from exchange.model.versions.stored_format import Unreadable
 from exchange.redaction import redact
-from exchange.rpc.access.access_log import AccessLog, Origin
+from exchange.rpc.access.access_log import AccessLog, RequestOrigin
 from exchange.rpc.access.principal import NOBODY, Principal
 from exchange.rpc.call import Policy
 from exchange.services.runtime.access import listeners
@@ -32,17 +32,17 @@ from exchange.services.runtime.access.access_events import (
     read_packed_access_events,
     unread_access_logs,
 )
-from exchange.services.runtime.access.authentication import Authentication, Verifier
+from exchange.services.runtime.access.authentication import Authentication, CredentialVerifier
 from exchange.services.runtime.access.certificates import Certificates
-from exchange.services.runtime.cluster.cluster_link import ClusterLink
+from exchange.services.runtime.cluster.connections import ClusterConnection
 from exchange.services.runtime.cluster.dependency_watch import DependencyWatch
 from exchange.services.runtime.cluster.lease import Lease
 from exchange.services.runtime.cluster.reference_data import ReferenceData
-from exchange.services.runtime.cluster.shard_logs import ShardLogs
+from exchange.services.runtime.cluster.shard_logs import ShardConnections
 from exchange.services.runtime.cluster.venue_directory import VenueDirectory
 from exchange.services.runtime.edition_defaults import config_under
 from exchange.services.runtime.ipc.directory_lock import place_id
-from exchange.services.runtime.settings import Plan
+from exchange.services.runtime.settings import ProcessPlan
 from exchange.services.runtime.shard import Clients, Diverged, Shard
 from exchange.services.runtime.state.checkpoint import read_checkpoint, write_checkpoint
 from exchange.services.runtime.state.rebuilding import SUFFIX, set_aside
@@ -52,7 +52,7 @@ from exchange.services.runtime.state.store_errors import LOST_AT
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
     from exchange.rpc.order_traces import OrderTraces
-    from exchange.services.runtime.state.durability import Durability
+    from exchange.services.runtime.state.durability import DurabilityCheck
     from exchange.services.runtime.state.store import Migration, Store
     from exchange.services.runtime.state.store_rewind import Rewinder
 
@@ -60,14 +60,14 @@ C = TypeVar("C")
 T = TypeVar("T")
 
 
-class Shared(NamedTuple):
+class ProcessResources(NamedTuple):
     """The connections, reference data and credentials that a process's services share."""
 
-    plan: Plan
-    link: ClusterLink
+    plan: ProcessPlan
+    link: ClusterConnection
     reference: ReferenceData
-    verifier: Verifier
-    logs: ShardLogs
+    verifier: CredentialVerifier
+    logs: ShardConnections
     certificates: Certificates
     dependencies: DependencyWatch
     traces: OrderTraces | None = None
@@ -96,7 +96,7 @@ class Context(Clients, Generic[C]):
         cleanup: unwound when this run ends.
     """
 
-    def __init__(self, name: str, shared: Shared, access_log: AccessLog) -> None:
+    def __init__(self, name: str, shared: ProcessResources, access_log: AccessLog) -> None:
         spans = shared.plan.services[name].spans
         logs = shared.logs.all() if spans else [shared.logs.own]
         super().__init__(name, shared.link, routed=len(logs) > 1)
@@ -121,7 +121,7 @@ class Context(Clients, Generic[C]):
         self.endpoints: dict[str, str] = {}
         self.announcements: list[str] = []
         self.alarms: dict[str, str] = {}
-        self.durability: Durability | None = None
+        self.durability: DurabilityCheck | None = None
         self.notices = Notices(self.data_dir / "notices.json")
         service, self.instance = shared.plan.services[name], shared.link.instance
         self.rewinds = Rewinds(name, service, self.instance, self.shards, self.notice)
@@ -351,7 +351,7 @@ class Context(Clients, Generic[C]):
         self, kind: str, principal: Principal | None, action: str = "", detail: str = ""
     ) -> None:
         """Report a login, logout, refusal or action to the audit trail."""
-        Origin(self.access_log, principal or NOBODY, "", action).record(kind, detail)
+        RequestOrigin(self.access_log, principal or NOBODY, "", action).record(kind, detail)
 
     def access_events(self, after: Mapping[str, int]) -> AsyncGenerator[list[AccessEvent], None]:
         """Pages of all nodes' access logs. `after` maps `log_id` to the last `number` stored."""
@@ -421,12 +421,12 @@ class Context(Clients, Generic[C]):
 
     async def _count_commits(self, store: Store) -> None:
         from exchange.services.runtime.state import commit_reports
-        from exchange.services.runtime.state.commit_count import CommitCount, Writer
-        from exchange.services.runtime.state.durability import Durability
+        from exchange.services.runtime.state.commit_count import CommitCount, StoreWriter
+        from exchange.services.runtime.state.durability import DurabilityCheck
 
         path, client = self.data_dir.with_suffix(".commits"), self._link.client
         service = self._shared.plan.services[self.name]
-        writer = Writer(
+        writer = StoreWriter(
             self._link.lock_id,
             place_id(path.parent),
             self.cluster_id,
@@ -448,7 +448,7 @@ class Context(Clients, Generic[C]):
         if store.engine.dialect.name != "sqlite":  # before a standby gets the lease
             self.cleanup.push_async_callback(commit_reports.report, client, count)
         if store.engine.dialect.name == "postgresql" and not writer.is_derived:
-            self.durability = Durability(store)
+            self.durability = DurabilityCheck(store)
             await self.durability.examine()
             self.spawn(self.durability.keep_examining())
         self.spawn(commit_reports.keep_reporting(client, count, reported.get(writer.place)))

@@ -17,7 +17,7 @@ from exchange.errors import OperatorFault
 from exchange.files import documents
 from exchange.services.runtime.definition import Service, load_service, service_names
 from exchange.services.runtime.drill import is_drill, isolate
-from exchange.services.runtime.ipc.copies import Copies
+from exchange.services.runtime.ipc.copies import SharedListener
 from exchange.services.runtime.ipc.shared_memory import SharedMemory
 
 
@@ -94,7 +94,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     cold_storage: ColdConfig = ColdConfig()
 
 
-class Placement(NamedTuple):
+class ProcessPlacement(NamedTuple):
     """A service process's place among several that share one data directory.
 
     Their parent holds its lock.
@@ -112,10 +112,10 @@ class Placement(NamedTuple):
     is_first: bool
     services: frozenset[str]
     boards: Mapping[str, SharedMemory]
-    copies: Copies | None
+    copies: SharedListener | None
 
 
-class Plan(NamedTuple):
+class ProcessPlan(NamedTuple):
     """The services that a process runs, and their resolved settings.
 
     `settings` also has an attribute with each service's table.
@@ -126,7 +126,7 @@ class Plan(NamedTuple):
     services: Mapping[str, Service]
     settings: Settings
     base: Path
-    placement: Placement | None = None
+    placement: ProcessPlacement | None = None
     explicit: frozenset[str] = frozenset()
     is_drill: bool = False
 
@@ -138,7 +138,7 @@ class Plan(NamedTuple):
 
 def make_plan(
     services: Mapping[str, Service], table: Mapping[str, Any], base: Path, source: str = "settings"
-) -> Plan:
+) -> ProcessPlan:
     """Check a configuration, including the tables of services that run elsewhere."""
     plan = _checked(services, table, base, source)
     if is_drill(plan.settings.data_dir):
@@ -150,7 +150,7 @@ def make_plan(
 
 def _checked(
     services: Mapping[str, Service], table: Mapping[str, Any], base: Path, source: str
-) -> Plan:
+) -> ProcessPlan:
     known = {name: load_service(name) for name in service_names() if name in table} | {**services}
     fields = [(name, service.config, None) for name, service in known.items()]
     kind: Any = msgspec.defstruct("Settings", fields, bases=(Settings,))
@@ -172,7 +172,9 @@ def _checked(
         files = msgspec.structs.asdict(part).items()
         placed[key] = type(part)(**{name: str(base / path) for name, path in files if path})
     explicit = frozenset(f"{name}.{key}" for name in known for key in table.get(name, ()))
-    return Plan(services, msgspec.structs.replace(settings, **placed), base, explicit=explicit)
+    return ProcessPlan(
+        services, msgspec.structs.replace(settings, **placed), base, explicit=explicit
+    )
 
 
 def apply_overrides(table: dict[str, Any], overrides: Sequence[str]) -> None:

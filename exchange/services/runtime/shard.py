@@ -27,11 +27,16 @@ from exchange.model.store.histories import Fork, fork_of
 from exchange.model.store.shards import id_base
 from exchange.rpc.access.key_auth import Delegation
 from exchange.rpc.access.principal import Principal
-from exchange.services.runtime.cluster.cluster_link import PRIMARY, RETRY_S, STANDBY, ClusterLink
-from exchange.services.runtime.cluster.consumer import Consumer
+from exchange.services.runtime.cluster.connections import (
+    PRIMARY,
+    RETRY_S,
+    STANDBY,
+    ClusterConnection,
+)
+from exchange.services.runtime.cluster.consumer import PositionReporter
 from exchange.services.runtime.cluster.lease import Lease
 from exchange.services.runtime.cluster.reference_data import take_snapshot
-from exchange.services.runtime.cluster.shard_logs import Log
+from exchange.services.runtime.cluster.shard_logs import ShardConnection
 from exchange.services.runtime.history.backfill import stored_pages
 
 T = TypeVar("T")
@@ -56,7 +61,7 @@ class Clients:
         reader: the same, spread over all data nodes.
     """
 
-    def __init__(self, service: str, link: ClusterLink, *, routed: bool) -> None:
+    def __init__(self, service: str, link: ClusterConnection, *, routed: bool) -> None:
         self._service, self._link, self._routed = service, link, routed
         self._lease: tuple[str, int] | None = None
         self._clients = lru_cache(CLIENTS_CACHED)(self._client_for)
@@ -115,7 +120,7 @@ class Shard(Clients):
     def __init__(
         self,
         service: str,
-        log: Log,
+        log: ShardConnection,
         spawn: Callable[[Coroutine[Any, Any, None]], object],
         *,
         is_one_of_many: bool,
@@ -127,7 +132,7 @@ class Shard(Clients):
         self.on_fork = log.reference.on_fork
         self._reference, self._stream, self._spawn = log.reference, log.stream, spawn
         self._progress: dict[EventCursor, int] = {}
-        self._consumer: Consumer | None = None
+        self._consumer: PositionReporter | None = None
 
     @property
     def is_down(self) -> bool:
@@ -310,7 +315,7 @@ class Shard(Clients):
     def stored(self, position: Position | int) -> None:
         """Report that results up to here are durable. Retention keeps the later events."""
         if self._consumer is None:
-            self._consumer = Consumer(self._service, self.client, self.directory.records)
+            self._consumer = PositionReporter(self._service, self.client, self.directory.records)
             self._spawn(self._consumer.keep_reporting())
         self._consumer.seq = position if isinstance(position, int) else position.seq
 

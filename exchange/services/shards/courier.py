@@ -18,8 +18,8 @@ from exchange.client.calls.symbol_move import finish_move
 from exchange.client.errors import RefusedError
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record
 from exchange.model.store.namespaces import MOVES
-from exchange.model.store.shard_moves import RUNNING, Move
-from exchange.services.shards.repair import Watcher
+from exchange.model.store.shard_moves import RUNNING, SymbolMove
+from exchange.services.shards.repair import AutoRepair
 
 ROUND_S = 0.25
 DIRECTORY_ROUNDS = 20
@@ -30,7 +30,7 @@ ATTENDED_S = 5.0
 async def run_courier(client: AsyncClient, alarm: Callable[[str, str], None]) -> None:
     """Run until cancelled. `client` may point at any shard."""
     async with TaskGroup() as group:
-        courier, watcher = _Courier(client, alarm, group), Watcher(client, alarm)
+        courier, watcher = _Courier(client, alarm, group), AutoRepair(client, alarm)
         while True:
             courier.start("shard list", client.refresh_shards)
             for _ in range(DIRECTORY_ROUNDS):
@@ -92,6 +92,6 @@ class _Courier:
     async def _move(self, symbol: str) -> None:
         home = self._client.pinned(self._client.shard_directory.home)
         record = await home.get_record(MOVES, symbol)
-        if record and decode_record(MOVES, symbol, record.value, Move).is_attended:
+        if record and decode_record(MOVES, symbol, record.value, SymbolMove).is_attended:
             await asyncio.sleep(ATTENDED_S)
         await finish_move(self._client, symbol)

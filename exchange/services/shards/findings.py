@@ -7,7 +7,7 @@ from typing import Generic, NamedTuple, TypeVar
 
 from exchange.client import AsyncClient
 from exchange.feeds.refdata.records import decode_record
-from exchange.model.store.shard_moves import Problem
+from exchange.model.store.shard_moves import LostTransfer
 
 T = TypeVar("T")
 Action = Callable[[], Awaitable[object]]
@@ -17,7 +17,7 @@ Shards = Mapping[str, AsyncClient]
 REASON = "repair after a restore or promotion"
 
 
-class Finding(NamedTuple):
+class Discrepancy(NamedTuple):
     """A discrepancy between shards in funds, positions or symbols, with its repair.
 
     Attributes:
@@ -28,22 +28,24 @@ class Finding(NamedTuple):
     """
 
     key: str
-    problem: Problem
+    problem: LostTransfer
     automatic: Action | None
     settle: Action | None
     accept: Action | None = None
 
 
-class Stored(NamedTuple, Generic[T]):
+class VersionedValue(NamedTuple, Generic[T]):
     """A replicated record's decoded value, and its version."""
 
     value: T
     version: int
 
 
-async def read_all(shard: AsyncClient, namespace: str, kind: type[T]) -> dict[str, Stored[T]]:
+async def read_all(
+    shard: AsyncClient, namespace: str, kind: type[T]
+) -> dict[str, VersionedValue[T]]:
     """The records of a namespace. Raises ClientError and UnreadableRecord."""
     return {
-        row.key: Stored(decode_record(namespace, row.key, row.value, kind), row.version)
+        row.key: VersionedValue(decode_record(namespace, row.key, row.value, kind), row.version)
         for row in await shard.list_records(namespace)
     }

@@ -17,10 +17,16 @@ from exchange.api.v1 import shard_transfer_service_pb2 as pb
 from exchange.client.errors import RefusedError
 from exchange.client.orders.commands import new_id
 from exchange.model.store.namespaces import DRIFT, INBOX, RECEIVED, SENT
-from exchange.model.store.shard_moves import Drift, Problem, Total, text_of, units_of
-from exchange.services.shards.findings import REASON, Finding, Shards, Stored, read_all
+from exchange.model.store.shard_moves import (
+    LostTransfer,
+    MoveDrift,
+    TransferTotal,
+    text_of,
+    units_of,
+)
+from exchange.services.shards.findings import REASON, Discrepancy, Shards, VersionedValue, read_all
 
-_NOTHING = Stored(Total(), 0)
+_NOTHING = VersionedValue(TransferTotal(), 0)
 
 
 class _Flow(NamedTuple):
@@ -37,7 +43,7 @@ class _Flow(NamedTuple):
         return f"{self.source}/{self.member}/{self.account}/{self.asset}"
 
 
-async def check_funds(shards: Shards, forked: Collection[str]) -> list[Finding]:
+async def check_funds(shards: Shards, forked: Collection[str]) -> list[Discrepancy]:
     """The differences. A flow that is credited during the check is left for the next one."""
     before = await _totals(shards, RECEIVED)
     outbox = defaultdict[_Flow, list[pb.FundsInFlight]](list)
@@ -48,30 +54,34 @@ async def check_funds(shards: Shards, forked: Collection[str]) -> list[Finding]:
     sent = await _totals(shards, SENT)
     marks = {name: await read_all(shard, INBOX, int) for name, shard in shards.items()}
     received, drift = await _totals(shards, RECEIVED), Counter[_Flow]()
-    for key, (one, _) in (await read_all(next(iter(shards.values())), DRIFT, Drift)).items():
+    for key, (one, _) in (await read_all(next(iter(shards.values())), DRIFT, MoveDrift)).items():
         drift[_Flow(one.from_shard, one.to_shard, *key.split("/")[-3:])] += units_of(one.amount)
     findings = []
     for flow in sorted({*sent, *received, *drift}):
         if before.get(flow) == received.get(flow) and {flow.source, flow.target} <= shards.keys():
-            mark = marks[flow.target].get(flow.received_key.rpartition("/")[0], Stored(0, 0)).value
+            mark = (
+                marks[flow.target]
+                .get(flow.received_key.rpartition("/")[0], VersionedValue(0, 0))
+                .value
+            )
             totals = sent.get(flow, _NOTHING).value, received.get(flow, _NOTHING)
-            books = _Books(shards, flow, *totals, outbox[flow], drift=drift[flow])
+            books = _FlowTotals(shards, flow, *totals, outbox[flow], drift=drift[flow])
             if books.missing:
                 findings.append(books.finding(mark, has_forked=any(x in forked for x in flow[:2])))
     return findings
 
 
-async def _totals(shards: Shards, namespace: str) -> dict[_Flow, Stored[Total]]:
+async def _totals(shards: Shards, namespace: str) -> dict[_Flow, VersionedValue[TransferTotal]]:
     found = {}
     for name, shard in shards.items():
-        for key, total in (await read_all(shard, namespace, Total)).items():
+        for key, total in (await read_all(shard, namespace, TransferTotal)).items():
             other, member, account, asset = key.split("/")
             ends = (name, other) if namespace == SENT else (other, name)
             found[_Flow(*ends, member, account, asset)] = total
     return found
 
 
-class _Books:
+class _FlowTotals:
     """What one shard has sent and another has received of one account's asset.
 
     `missing` is debited and never to be credited; it may be negative.
@@ -81,8 +91,8 @@ class _Books:
         self,
         shards: Shards,
         flow: _Flow,
-        sent: Total,
-        received: Stored[Total],
+        sent: TransferTotal,
+        received: VersionedValue[TransferTotal],
         outbox: Sequence[pb.FundsInFlight],
         *,
         drift: int,
@@ -95,7 +105,7 @@ class _Books:
         credited = units_of(received.value.amount) + sum(units_of(row.amount) for row in coming)
         self.missing = self._debited - credited - drift
 
-    def finding(self, inbox_mark: int, *, has_forked: bool) -> Finding:
+    def finding(self, inbox_mark: int, *, has_forked: bool) -> Discrepancy:
         flow, what = self._flow, f"{text_of(abs(self.missing))} {self._flow.asset}"
         account = f"{flow.member}/{flow.account}"
         text = (
@@ -107,8 +117,8 @@ class _Books:
         if 0 < self._sent.first <= inbox_mark:  # the target was upgraded later than the source
             text += f", unless {flow.target} credited it before rules version 10; check its ledger"
             automatic = None if has_forked else partial(self._accept)
-        problem = Problem(what, account, flow.source, flow.target, text)
-        return Finding("/".join(flow), problem, automatic, self._settle, self._accept)
+        problem = LostTransfer(what, account, flow.source, flow.target, text)
+        return Discrepancy("/".join(flow), problem, automatic, self._settle, self._accept)
 
     async def _book(self, missing: int) -> None:
         flow, is_credit = self._flow, missing > 0

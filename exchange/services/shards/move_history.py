@@ -14,13 +14,13 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted
 from exchange.model.store.namespaces import PARCELS, STEPS
 from exchange.model.store.record_store import RecordChanged
-from exchange.model.store.shard_moves import Step
+from exchange.model.store.shard_moves import SymbolMoveStep
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
 
 READ_S = 60.0
 
 
-class Taken(NamedTuple):
+class TakenStep(NamedTuple):
     """A step that a shard took in a symbol's move, with the cash and positions that it moved.
 
     The cash is by account id and asset.
@@ -28,7 +28,7 @@ class Taken(NamedTuple):
 
     shard: str
     version: int
-    step: Step
+    step: SymbolMoveStep
     cash: Counter[tuple[int, str]]
     positions: Sequence[PositionAdjusted] = ()
 
@@ -36,18 +36,18 @@ class Taken(NamedTuple):
 class MoveHistory:
     """Reads the past steps of symbols' moves between shards back from the events.
 
-    Follows `Step.previous`. Only a return to a snapshot reuses versions, so reads are kept.
+    Follows `SymbolMoveStep.previous`. Only a return to a snapshot reuses versions, so reads are kept.
     """
 
     def __init__(self) -> None:
-        self._known: dict[tuple[str, int], Taken | None] = {}
+        self._known: dict[tuple[str, int], TakenStep | None] = {}
 
-    def check(self, name: str, version: int, step: Step) -> None:
+    def check(self, name: str, version: int, step: SymbolMoveStep) -> None:
         """Forget what was read if a shard's newest step contradicts it."""
         if (known := self._known.get((name, version))) and known.step != step:
             self._known.clear()
 
-    async def steps(self, name: str, shard: AsyncClient, version: int) -> list[Taken]:
+    async def steps(self, name: str, shard: AsyncClient, version: int) -> list[TakenStep]:
         """The steps from this version back, as far as the shard keeps their events."""
         found = []
         while version > 0:
@@ -66,7 +66,7 @@ async def parcel_at(shard: AsyncClient, version: int) -> dict[str, bytes]:
     return {x.record.key: x.record.value for x in changes if x.record.namespace == PARCELS}
 
 
-def _taken(name: str, version: int, events: list[object]) -> Taken | None:
+def _taken(name: str, version: int, events: list[object]) -> TakenStep | None:
     cash, positions = Counter[tuple[int, str]](), list[PositionAdjusted]()
     for event in events:
         if isinstance(event, CashAdjusted) and event.operator == SHARD_OPERATOR:
@@ -74,8 +74,8 @@ def _taken(name: str, version: int, events: list[object]) -> Taken | None:
         elif isinstance(event, PositionAdjusted) and event.operator == SHARD_OPERATOR:
             positions.append(event)
         elif isinstance(event, RecordChanged) and event.record.namespace == STEPS:
-            step = decode_record(STEPS, event.record.key, event.record.value, Step)
-            return Taken(name, version, step, cash, positions)
+            step = decode_record(STEPS, event.record.key, event.record.value, SymbolMoveStep)
+            return TakenStep(name, version, step, cash, positions)
     return None
 
 

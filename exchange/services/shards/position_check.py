@@ -14,14 +14,14 @@ from exchange.api.v1 import shard_transfer_service_pb2 as pb
 from exchange.client import decimal_of
 from exchange.feeds.refdata.records import decode_record
 from exchange.model.store.namespaces import REPAIRED
-from exchange.model.store.shard_moves import Problem
-from exchange.services.shards.findings import REASON, Finding, Shards
-from exchange.services.shards.move_history import Taken
+from exchange.model.store.shard_moves import LostTransfer
+from exchange.services.shards.findings import REASON, Discrepancy, Shards
+from exchange.services.shards.move_history import TakenStep
 
 
 async def check_positions(
-    shards: Shards, symbol: str, holder: str, moves: Mapping[int, Sequence[Taken]]
-) -> list[Finding]:
+    shards: Shards, symbol: str, holder: str, moves: Mapping[int, Sequence[TakenStep]]
+) -> list[Discrepancy]:
     """One finding for each move and account whose position is not repaired yet."""
     left, prices = Counter[tuple[int, int]](), dict[int, int]()
     for number, steps in moves.items():
@@ -56,5 +56,7 @@ async def check_positions(
             what = f"{decimal_of(excess, decimals):+f} {symbol}"
             text = f"{owner} has {what} on {holder} from trades that were lost"
             book = partial(shard.transfer_call, "RepairPosition", request, key)
-            findings.append(Finding(key, Problem(what, owner, "", holder, text), book, book))
+            findings.append(
+                Discrepancy(key, LostTransfer(what, owner, "", holder, text), book, book)
+            )
     return findings

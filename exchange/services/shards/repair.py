@@ -13,8 +13,8 @@ from exchange.api.v1.cluster_service_pb2 import GetStatusRequest
 from exchange.client import AsyncClient
 from exchange.client.errors import NotFoundError, RefusedError
 from exchange.model.store.namespaces import HISTORIES, PROBLEMS
-from exchange.model.store.shard_moves import Problem, alarm_text
-from exchange.services.shards.findings import Action, Finding, Shards, read_all
+from exchange.model.store.shard_moves import LostTransfer, alarm_text
+from exchange.services.shards.findings import Action, Discrepancy, Shards, read_all
 from exchange.services.shards.funds_check import check_funds
 from exchange.services.shards.move_history import MoveHistory
 from exchange.services.shards.symbol_check import check_symbols
@@ -26,10 +26,10 @@ LOOK_S, QUIET_S = 1.0, 60.0
 """Everything is checked at each look for QUIET_S after a fork, and otherwise once in that time
 and when a shard has restarted."""
 
-Choice = Callable[[Finding], Action | None]
+Choice = Callable[[Discrepancy], Action | None]
 
 
-class Watcher:
+class AutoRepair:
     """Looks for discrepancies between shards, and repairs those that need no operator."""
 
     def __init__(self, client: AsyncClient, alarm: Callable[[str, str], None]) -> None:
@@ -53,7 +53,7 @@ class Watcher:
             self._due = now if left else now + QUIET_S
 
 
-async def survey(client: AsyncClient) -> list[Problem]:
+async def survey(client: AsyncClient) -> list[LostTransfer]:
     """What the shards disagree on now."""
     shards = await _shards(client)
     return [one.problem for one in await _check(shards, MoveHistory())] if shards else []
@@ -61,13 +61,13 @@ async def survey(client: AsyncClient) -> list[Problem]:
 
 async def settle(
     client: AsyncClient, accepted: Collection[str] = (), *, only_safe: bool = False
-) -> list[Problem]:
+) -> list[LostTransfer]:
     """Repair everything, or with `only_safe` what the service would; returns what is left.
 
     The differences of the accounts in `accepted`, as MEMBER/ACCOUNT, are recorded as settled.
     """
 
-    def choose(finding: Finding) -> Action | None:
+    def choose(finding: Discrepancy) -> Action | None:
         if finding.problem.account in accepted:
             return finding.accept
         return finding.automatic if only_safe else finding.settle
@@ -76,10 +76,10 @@ async def settle(
     return list((await _repair(shards, MoveHistory(), choose)).values()) if shards else []
 
 
-async def stored_problems(client: AsyncClient) -> dict[str, Problem]:
+async def stored_problems(client: AsyncClient) -> dict[str, LostTransfer]:
     """What the last check left."""
     home = next(iter((await _shards(client)).values()), None)
-    found = await read_all(home, PROBLEMS, Problem) if home else {}
+    found = await read_all(home, PROBLEMS, LostTransfer) if home else {}
     return {key: one.value for key, one in found.items()}
 
 
@@ -99,7 +99,7 @@ async def _starts(shards: Shards) -> list[tuple[int, int]]:
     return [(x.start_time.ToNanoseconds(), x.resume_time.ToNanoseconds()) for x in nodes]
 
 
-async def _check(shards: Shards, history: MoveHistory) -> list[Finding]:
+async def _check(shards: Shards, history: MoveHistory) -> list[Discrepancy]:
     """Symbols first, since they store the drift that the funds include."""
     while True:
         forks = await _forks(shards)
@@ -109,7 +109,7 @@ async def _check(shards: Shards, history: MoveHistory) -> list[Finding]:
             return findings
 
 
-async def _repair(shards: Shards, history: MoveHistory, choose: Choice) -> dict[str, Problem]:
+async def _repair(shards: Shards, history: MoveHistory, choose: Choice) -> dict[str, LostTransfer]:
     findings, refusals = await _check(shards, history), dict[str, str]()
     for _ in range(PASSES_MAX):
         for finding in findings:
@@ -127,7 +127,7 @@ async def _repair(shards: Shards, history: MoveHistory, choose: Choice) -> dict[
         for one in findings
     }
     home = next(iter(shards.values()))
-    stored = await read_all(home, PROBLEMS, Problem)
+    stored = await read_all(home, PROBLEMS, LostTransfer)
     for key, problem in left.items():
         if key not in stored or stored[key].value != problem:
             await home.put_record(PROBLEMS, key, msgspec.json.encode(problem))

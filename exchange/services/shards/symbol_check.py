@@ -24,33 +24,42 @@ from exchange.client.orders.commands import new_id
 from exchange.model.enums import InstrumentStatus
 from exchange.model.store import shard_moves as model
 from exchange.model.store.namespaces import DRIFT, MOVES, PARCELS, STEPS, SYMBOLS
-from exchange.model.store.shard_moves import Drift, Move, Problem, Step
+from exchange.model.store.shard_moves import LostTransfer, MoveDrift, SymbolMove, SymbolMoveStep
 from exchange.model.store.shards import ALREADY_SO, WRONG_SHARD, Placement
-from exchange.services.shards.findings import REASON, Action, Finding, Shards, Stored, read_all
-from exchange.services.shards.move_history import MoveHistory, Taken, parcel_at
+from exchange.services.shards.findings import (
+    REASON,
+    Action,
+    Discrepancy,
+    Shards,
+    VersionedValue,
+    read_all,
+)
+from exchange.services.shards.move_history import MoveHistory, TakenStep, parcel_at
 from exchange.services.shards.position_check import check_positions
 
 
-class _State(NamedTuple):
+class _SymbolState(NamedTuple):
     """Which shards hold one symbol, and what each records of its moves."""
 
     holders: list[str]
-    steps: dict[str, Stored[Step]]
-    places: dict[str, Stored[Placement]]
-    move: Stored[Move] | None
+    steps: dict[str, VersionedValue[SymbolMoveStep]]
+    places: dict[str, VersionedValue[Placement]]
+    move: VersionedValue[SymbolMove] | None
 
 
-async def check_symbols(shards: Shards, history: MoveHistory, *, has_forked: bool) -> list[Finding]:
+async def check_symbols(
+    shards: Shards, history: MoveHistory, *, has_forked: bool
+) -> list[Discrepancy]:
     """What is wrong. A symbol that changes during the check is left for the next one.
 
     Without a fork, as after a disk snapshot, only an operator starts a repair that books anything.
     """
     before, states, findings = await _states(shards), await _states(shards), []
-    drifts = await read_all(next(iter(shards.values())), DRIFT, Drift)
+    drifts = await read_all(next(iter(shards.values())), DRIFT, MoveDrift)
     for name, state in states.items():
         if state != before.get(name):
             continue
-        symbol = _Symbol(shards, history, name, state)
+        symbol = _SymbolCheck(shards, history, name, state)
         if found := await symbol.check():
             is_halt = len(state.holders) > 1
             findings.append(found if has_forked or is_halt else found._replace(automatic=None))
@@ -62,15 +71,15 @@ async def check_symbols(shards: Shards, history: MoveHistory, *, has_forked: boo
     return findings
 
 
-async def _states(shards: Shards) -> dict[str, _State]:
-    moves = await read_all(next(iter(shards.values())), MOVES, Move)
-    states: dict[str, _State] = {}
+async def _states(shards: Shards) -> dict[str, _SymbolState]:
+    moves = await read_all(next(iter(shards.values())), MOVES, SymbolMove)
+    states: dict[str, _SymbolState] = {}
     for name, shard in shards.items():
         for row in await shard.list_instruments():
-            state = states.setdefault(row.symbol, _State([], {}, {}, moves.get(row.symbol)))
+            state = states.setdefault(row.symbol, _SymbolState([], {}, {}, moves.get(row.symbol)))
             state.holders.extend([name] if row.status != InstrumentStatus.MOVED.value else [])
     for name, shard in shards.items():
-        for symbol, step in (await read_all(shard, STEPS, Step)).items():
+        for symbol, step in (await read_all(shard, STEPS, SymbolMoveStep)).items():
             if symbol in states:
                 states[symbol].steps[name] = step
         for symbol, place in (await read_all(shard, SYMBOLS, Placement)).items():
@@ -79,15 +88,17 @@ async def _states(shards: Shards) -> dict[str, _State]:
     return states
 
 
-class _Symbol:
+class _SymbolCheck:
     """Checks that one symbol is on exactly one shard, and proposes the repair if not."""
 
-    def __init__(self, shards: Shards, history: MoveHistory, name: str, state: _State) -> None:
+    def __init__(
+        self, shards: Shards, history: MoveHistory, name: str, state: _SymbolState
+    ) -> None:
         self._shards, self._history, self._name, self._state = shards, history, name, state
         self._home = next(iter(shards))
         self.is_moving = bool(state.move and state.move.value.state == model.RUNNING)
 
-    async def check(self) -> Finding | None:
+    async def check(self) -> Discrepancy | None:
         holders = self._state.holders
         if not holders:
             return await self._on_none()
@@ -97,11 +108,11 @@ class _Symbol:
 
     def _finding(
         self, ends: tuple[str, str], text: str, automatic: Action | None, settle: Action | None
-    ) -> Finding:
-        problem = Problem(self._name, "", *ends, f"{self._name} {text}")
-        return Finding(self._name, problem, automatic, settle)
+    ) -> Discrepancy:
+        problem = LostTransfer(self._name, "", *ends, f"{self._name} {text}")
+        return Discrepancy(self._name, problem, automatic, settle)
 
-    async def _taken(self) -> dict[str, list[Taken]]:
+    async def _taken(self) -> dict[str, list[TakenStep]]:
         for name, step in self._state.steps.items():
             self._history.check(name, step.version, step.value)
         return {
@@ -109,9 +120,9 @@ class _Symbol:
             for name, step in self._state.steps.items()
         }
 
-    async def _on_none(self) -> Finding | None:
+    async def _on_none(self) -> Discrepancy | None:
         known = [
-            Taken(name, x.version, x.value, Counter()) for name, x in self._state.steps.items()
+            TakenStep(name, x.version, x.value, Counter()) for name, x in self._state.steps.items()
         ]
         known += [one for steps in (await self._taken()).values() for one in steps]
         moved = [one for one in known if one.step.state != model.REFUSED]
@@ -152,7 +163,7 @@ class _Symbol:
                 return False
         return True
 
-    async def _import(self, name: str, export: Taken, parcel: dict[str, bytes]) -> None:
+    async def _import(self, name: str, export: TakenStep, parcel: dict[str, bytes]) -> None:
         shard = self._shards[export.shard if self.is_moving else name]
         await update_parcel(shard, [pb.ParcelPart(key=k, value=v) for k, v in parcel.items()])
         if not self.is_moving:  # else the move goes on by itself, now that it has its parcel
@@ -164,7 +175,7 @@ class _Symbol:
             for each in self._shards:
                 await self._discard(each, export.step.number)
 
-    async def _on_several(self) -> Finding:
+    async def _on_several(self) -> Discrepancy:
         taken, placed = await self._taken(), self._state.places.get(self._home)
 
         def arrival(name: str) -> int:
@@ -192,7 +203,7 @@ class _Symbol:
         await self._shards[name].transfer_call("ExportSymbol", request, request.step.request_id)
         await self._discard(name, number)
 
-    def _misplaced(self, holder: str) -> Finding | None:
+    def _misplaced(self, holder: str) -> Discrepancy | None:
         places = {name: one.value for name, one in self._state.places.items()}
         at_home = places.get(self._home, Placement(self._home, -1))
         current = [at_home, *(one for one in places.values() if one.moves >= at_home.moves)]
@@ -208,9 +219,9 @@ class _Symbol:
             value = msgspec.json.encode(placement)
             await shard.put_record(SYMBOLS, self._name, value, expected_version=version)
 
-    async def whole_moves(self) -> dict[int, list[Taken]]:
+    async def whole_moves(self) -> dict[int, list[TakenStep]]:
         """The steps by move number, of the moves whose steps can all be read."""
-        moves, unknown = defaultdict[int, list[Taken]](list), 0
+        moves, unknown = defaultdict[int, list[TakenStep]](list), 0
         for name, steps in (await self._taken()).items():
             oldest = steps[-1].step if steps else self._state.steps[name].value
             if (
@@ -223,7 +234,7 @@ class _Symbol:
         return {number: steps for number, steps in moves.items() if number > unknown}
 
     async def store_drift(
-        self, moves: dict[int, list[Taken]], stored: dict[str, Stored[Drift]]
+        self, moves: dict[int, list[TakenStep]], stored: dict[str, VersionedValue[MoveDrift]]
     ) -> None:
         """Store the cash that the steps of each move do not cancel."""
         home = self._shards[self._home]
@@ -237,7 +248,7 @@ class _Symbol:
                 with suppress(NotFoundError):  # another check was faster
                     await home.delete_record(DRIFT, key)
 
-    async def _drift(self, steps: list[Taken]) -> dict[str, Drift]:
+    async def _drift(self, steps: list[TakenStep]) -> dict[str, MoveDrift]:
         """By `MEMBER/ACCOUNT/ASSET`."""
         cash, names = Counter[tuple[int, str]](), dict[int, str]()
         for one in steps:
@@ -252,7 +263,7 @@ class _Symbol:
         target = ends.get(model.IMPORTED, source)
         target = self._other_than(source) if target == source else target
         return {
-            f"{names[account_id]}/{asset}": Drift(source, target, model.text_of(units))
+            f"{names[account_id]}/{asset}": MoveDrift(source, target, model.text_of(units))
             for (account_id, asset), units in cash.items()
             if units
         }

@@ -9,17 +9,17 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.model.market.instrument import Instrument
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.runtime.history.files import overlapping, seq_of, time_of
-from exchange.services.surveillance.detection.insider import Inquiry
+from exchange.services.surveillance.detection.insider import InsiderInquiry
 from exchange.services.surveillance.detection.state import Alert
 from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.watch_lists import inquiries
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.history.archive import Archive, Progress
+    from exchange.services.runtime.history.archive import HistoryArchive, Progress
 
 
 def investigate(
-    inquiry: Inquiry, instruments: dict[int, Instrument], archive: Archive
+    inquiry: InsiderInquiry, instruments: dict[int, Instrument], archive: HistoryArchive
 ) -> list[Alert]:
     """The insider alerts of one announcement."""
     files = overlapping(archive.segments, inquiry.start_ns, inquiry.ts_ns)
@@ -28,7 +28,7 @@ def investigate(
 
 
 def backtest(
-    archive: Archive, monitor: Monitor, period: range, progress: Progress = iter
+    archive: HistoryArchive, monitor: Monitor, period: range, progress: Progress = iter
 ) -> tuple[list[Alert], Directory]:
     """The alerts of a period. All history is read, so that baselines and lists are as live."""
     start = PublicMarket(archive.image(time_of(archive.segments[0]) if archive.segments else 0))

@@ -29,7 +29,7 @@ _ALLOWED_IN = {
 }
 
 
-class Step(msgspec.Struct):
+class CaseStep(msgspec.Struct):
     """An analyst's decision or comment in a surveillance case."""
 
     ts_ns: int
@@ -49,8 +49,8 @@ class Case:
 
     def __init__(self, directory: Directory, alert_id: str) -> None:
         self._id, self.status, self.assignee = alert_id, "open", ""
-        self.steps: list[Step] = []
-        while step := directory.records.decoded(NAMESPACE, self._next_key, Step):
+        self.steps: list[CaseStep] = []
+        while step := directory.records.decoded(NAMESPACE, self._next_key, CaseStep):
             self.steps.append(step)
             self.status = STATUS_AFTER.get(step.action, self.status)
             self.assignee = step.text if step.action == "assign" else self.assignee
@@ -78,7 +78,7 @@ class Case:
             raise ClientFault(
                 "FAILED_PRECONDITION", f"after {STEPS_MAX} steps a case can only close"
             )
-        step = Step(time.time_ns(), author, action, text, request.request_id)
+        step = CaseStep(time.time_ns(), author, action, text, request.request_id)
         await ctx.put_record(NAMESPACE, self._next_key, msgspec.json.encode(step), 0)
 
 

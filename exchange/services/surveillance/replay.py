@@ -23,7 +23,7 @@ from exchange.services.runtime import lookups
 from exchange.services.surveillance.detection.state import Alert
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.history.archive import Archive
+    from exchange.services.runtime.history.archive import HistoryArchive
 
 MARGIN_NS = 5 * NS_PER_S
 SPAN_NS = 300 * NS_PER_S
@@ -76,7 +76,7 @@ class _Book:
             )
 
 
-def replay(alert: Alert, directory: Directory, archive: Archive) -> pb.ReplayAlertResponse:
+def replay(alert: Alert, directory: Directory, archive: HistoryArchive) -> pb.ReplayAlertResponse:
     """Frames from shortly before the evidence to shortly after it."""
     start_ns = max(alert.evidence[0].ts_ns, alert.ts_ns - SPAN_NS) - MARGIN_NS
     end_ns, evidence = alert.ts_ns + MARGIN_NS, {act.seq for act in alert.evidence}

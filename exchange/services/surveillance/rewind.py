@@ -16,8 +16,8 @@ from exchange.services.runtime import Context, Position
 from exchange.services.runtime.cluster.venue_directory import local_id
 from exchange.services.runtime.state.rewinding import Rewind
 from exchange.services.runtime.state.store import Store
-from exchange.services.runtime.state.store_rewind import Rewound, copy_aside
-from exchange.services.surveillance.cases import Case, Step, alert_message, step_key
+from exchange.services.runtime.state.store_rewind import RewindResult, copy_aside
+from exchange.services.surveillance.cases import Case, CaseStep, alert_message, step_key
 from exchange.services.surveillance.detection.state import Alert
 from exchange.services.surveillance.schema import ALERTS, CASES, INQUIRIES, save_checkpoint
 
@@ -26,7 +26,7 @@ def _alert(row: sa.Row[Any]) -> Alert:
     return decode_stored("a row of surveillance_alerts", row.alert, Alert)
 
 
-def take_alerts_back(in_log: set[str], db: sa.Connection, rewind: Rewind) -> Rewound:
+def take_alerts_back(in_log: set[str], db: sa.Connection, rewind: Rewind) -> RewindResult:
     """Set later alerts aside unless they have a case, and run the detectors from the start."""
     table = copy_aside(db, ALERTS.name, rewind.tag)
     shown = {row.id: row.message for row in db.execute(CASES.select())}
@@ -49,7 +49,7 @@ def take_alerts_back(in_log: set[str], db: sa.Connection, rewind: Rewind) -> Rew
         f"{removed} alerts are now only in table {table} of {db.engine.url}; "
         f"{marked} alerts about lost events stay with their cases"
     )
-    return Rewound(outcome, dict.fromkeys(rewind.kept, Position()))
+    return RewindResult(outcome, dict.fromkeys(rewind.kept, Position()))
 
 
 def cases_in_log(ctx: Context[Any]) -> set[str]:
@@ -72,7 +72,7 @@ async def copy_case(ctx: Context[Any], store: Store, alert: Alert) -> None:
 async def reconcile_cases(ctx: Context[Any], store: Store) -> None:
     """Give the log the steps that it has lost, and the store those that it lacks."""
     copies = {
-        row.id: decode_stored("a row of surveillance_cases", row.steps, list[Step])
+        row.id: decode_stored("a row of surveillance_cases", row.steps, list[CaseStep])
         for row in await store.rows(sa.select(CASES.c.id, CASES.c.steps))
     }
     restored = 0

@@ -38,7 +38,7 @@ async def run(ctx: Context[Config]) -> None:
     """Detect and serve alerts. A configured database may be shared, so one copy writes."""
     from exchange.api.v1.surveillance_service_pb2 import DESCRIPTOR
     from exchange.files.documents import load
-    from exchange.services.surveillance.detection.outliers import Model
+    from exchange.services.surveillance.detection.outliers import OutlierModel
     from exchange.services.surveillance.monitoring.monitor import Monitor
     from exchange.services.surveillance.notifier import Notifier
     from exchange.services.surveillance.rewind import (
@@ -53,10 +53,10 @@ async def run(ctx: Context[Config]) -> None:
         save_checkpoint,
     )
     from exchange.services.surveillance.servicer import SurveillanceServicer
-    from exchange.services.surveillance.watcher import Watcher
+    from exchange.services.surveillance.watcher import LiveSurveillance
 
     config = ctx.config
-    model = load(ctx.path(config.model_file), Model) if config.model_file else None
+    model = load(ctx.path(config.model_file), OutlierModel) if config.model_file else None
     if config.database:
         await ctx.lease()
     store = await ctx.open_store(MIGRATIONS, config.database, rewind=None)
@@ -75,7 +75,7 @@ async def run(ctx: Context[Config]) -> None:
             monitors[number] = Monitor(config.thresholds, model=model)
             clear = partial(save_checkpoint, shard=number, state=b"{}")
             await store.write(clear, position={number: Position()})
-    watcher = Watcher(ctx, store, monitors, notifier)
+    watcher = LiveSurveillance(ctx, store, monitors, notifier)
     servicer = SurveillanceServicer(ctx, watcher)
     await ctx.serve_grpc(DESCRIPTOR.services_by_name["SurveillanceService"], servicer)
     ctx.ready()

@@ -31,13 +31,13 @@ from exchange.services.surveillance.replay import MARGIN_NS, replay
 from exchange.services.surveillance.rewind import copy_case
 from exchange.services.surveillance.schema import ALERTS
 from exchange.services.surveillance.thresholds import PATTERNS
-from exchange.services.surveillance.watcher import Watcher
+from exchange.services.surveillance.watcher import LiveSurveillance
 
 
 class SurveillanceServicer:
     """The gRPC servicer for market abuse alerts, their cases and the watch lists."""
 
-    def __init__(self, ctx: Context[Any], watcher: Watcher) -> None:
+    def __init__(self, ctx: Context[Any], watcher: LiveSurveillance) -> None:
         self._ctx, self._watcher, self._deciding = ctx, watcher, asyncio.Lock()
 
     async def ListAlerts(self, request: pb.ListAlertsRequest, call: Call) -> pb.ListAlertsResponse:

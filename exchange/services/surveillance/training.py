@@ -7,7 +7,7 @@ from typing import Any
 
 from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
-from exchange.services.surveillance.detection.outliers import Model, Style
+from exchange.services.surveillance.detection.outliers import MixtureComponent, OutlierModel
 
 MINUTES_MIN, MINUTES_MAX = 1000, 200_000
 STYLES = 12
@@ -15,7 +15,7 @@ VARIANCE_MIN = 0.05
 """Or any change by a perfectly regular trader would be extreme."""
 
 
-class Sample:
+class TrainingSample:
     """A uniform sample of traders' minutes, for training surveillance's outlier model.
 
     It has at most MINUTES_MAX feature vectors; equal input gives an equal sample.
@@ -52,14 +52,14 @@ def mixture_of(minutes: list[list[float]]) -> Any:
     return mixture.fit(minutes)
 
 
-def train(minutes: list[list[float]], alert_share: float) -> Model:
+def train(minutes: list[list[float]], alert_share: float) -> OutlierModel:
     """A model under which at most this share of these minutes would raise an alert."""
     mixture = mixture_of(minutes)
     scores = sorted((-mixture.score_samples(minutes)).tolist(), reverse=True)
     parts = (part.tolist() for part in (mixture.weights_, mixture.means_, mixture.covariances_))
-    return Model(
+    return OutlierModel(
         version=1,
         minutes=len(minutes),
         threshold=scores[int(alert_share * len(scores))] + 1e-6,
-        styles=[Style(*style) for style in zip(*parts, strict=True)],
+        styles=[MixtureComponent(*style) for style in zip(*parts, strict=True)],
     )

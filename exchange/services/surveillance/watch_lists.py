@@ -20,7 +20,7 @@ from exchange.model.units import TEXT_MAX, TIMESTAMP_MAX_NS
 from exchange.schedule.faults import TimeFault
 from exchange.schedule.moments import parse_bound, parse_moment, show_moment
 from exchange.services.runtime import lookups
-from exchange.services.surveillance.detection.insider import Inquiry
+from exchange.services.surveillance.detection.insider import InsiderInquiry
 from exchange.services.surveillance.thresholds import Thresholds
 
 PREFIX = "surveillance."
@@ -38,7 +38,7 @@ _DIRECTIONS = dict.fromkeys(("positive", "up", "good"), Side.BUY) | dict.fromkey
 )
 
 
-class Entry(msgspec.Struct, omit_defaults=True):
+class WatchListEntry(msgspec.Struct, omit_defaults=True):
     """A row of a surveillance watch list, such as an insider or a news item.
 
     `text` is the owner or headline.
@@ -73,7 +73,7 @@ class Entry(msgspec.Struct, omit_defaults=True):
 
 def parse_row(
     name: str, given: Mapping[str, str], directory: Directory, order: str = ""
-) -> list[Entry]:
+) -> list[WatchListEntry]:
     """One entry, or one for each account of a member. Raises ClientFault."""
     cells = defaultdict(
         str, {one_of(key, COLUMNS[name], "column"): given[key].strip() for key in given}
@@ -95,7 +95,9 @@ def parse_row(
     direction = cells["direction"] and one_of(cells["direction"], _DIRECTIONS, "direction")
     instrument = lookups.instrument_id(directory, cells["symbol"])
     side, text = _DIRECTIONS.get(direction, 0), cells["owner"] or cells["headline"]
-    return [Entry(instrument, account, start_ns, end_ns, side, text) for account in accounts]
+    return [
+        WatchListEntry(instrument, account, start_ns, end_ns, side, text) for account in accounts
+    ]
 
 
 def _moment(column: str, text: str, order: str) -> int:
@@ -110,7 +112,7 @@ def watch(directory: Directory) -> None:
     """Check the rows of all lists, now and as they change."""
     directory.records.watch(SUB_ACCOUNTS, list[str])
     for namespace in NAMESPACES.values():
-        directory.records.watch(namespace, Entry)
+        directory.records.watch(namespace, WatchListEntry)
 
 
 def unreadable_row(directory: Directory) -> str:
@@ -120,9 +122,9 @@ def unreadable_row(directory: Directory) -> str:
     return next((why for (namespace, _), why in found.items() if namespace in lists), "")
 
 
-def entries(directory: Directory, name: str) -> list[Entry]:
+def entries(directory: Directory, name: str) -> list[WatchListEntry]:
     """The rows of a list."""
-    return directory.records.values(NAMESPACES[name], Entry)
+    return directory.records.values(NAMESPACES[name], WatchListEntry)
 
 
 def family(key: str, value: bytes) -> list[str]:
@@ -147,7 +149,7 @@ def owner_groups(values: Iterable[bytes], families: Iterable[list[int]] = ()) ->
     A family is a main account with its sub-accounts. Groups that share an account are joined.
     """
     listed = defaultdict(list)
-    for one in filter(None, (read_record(OWNERS, "", value, Entry) for value in values)):
+    for one in filter(None, (read_record(OWNERS, "", value, WatchListEntry) for value in values)):
         listed[one.text.casefold()].append(one.account_id)
     lower: dict[int, int] = {}
 
@@ -162,7 +164,7 @@ def owner_groups(values: Iterable[bytes], families: Iterable[list[int]] = ()) ->
     return {account: lowest(account) for account in lower}
 
 
-def inquiries(directory: Directory, limits: Thresholds, period: range) -> Iterator[Inquiry]:
+def inquiries(directory: Directory, limits: Thresholds, period: range) -> Iterator[InsiderInquiry]:
     """One for each announcement of a period whose instrument has insiders."""
     if "insider_trading" in limits.disabled:
         return
@@ -184,4 +186,4 @@ def inquiries(directory: Directory, limits: Thresholds, period: range) -> Iterat
         )
         if listed and accounts and news.start_ns in period:
             about = news.start_ns, news.side, news.text or "an announcement"
-            yield Inquiry(listed.symbol, *about, accounts, limits)
+            yield InsiderInquiry(listed.symbol, *about, accounts, limits)

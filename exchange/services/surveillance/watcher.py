@@ -47,7 +47,7 @@ _NOTABLE = kinds_of(RecordChanged, PhaseChanged, EmergencyClosed)
 _LISTS = watch_lists.NAMESPACES.values()
 
 
-class Watcher:
+class LiveSurveillance:
     """Runs the surveillance detectors on the live events, and stores and announces alerts.
 
     `busy` is held while a thread changes a monitor.

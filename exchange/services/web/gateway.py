@@ -12,20 +12,20 @@ from aiohttp import web
 
 from exchange.client import AsyncClient
 from exchange.errors import ClientFault, invalid
-from exchange.rpc.access.sub_accounts import sub_account_hint
+from exchange.rpc.access.accounts.sub_accounts import sub_account_hint
 from exchange.services.runtime import Context, Permission, Principal, Shard, allows, require
-from exchange.services.runtime.ipc.shared_memory import Counts
+from exchange.services.runtime.ipc.shared_memory import UsageCounts
 from exchange.services.runtime.peers.margin_feed import MarginFeed
 from exchange.services.runtime.peers.order_history import OrderHistory
 from exchange.services.web.config import Config
-from exchange.services.web.market.monitor import Monitor
+from exchange.services.web.market.monitor import ClusterMonitor
 from exchange.services.web.market.order_entry import OrderEntry
-from exchange.services.web.market.rules import Rules
+from exchange.services.web.market.rules import RulesVersions
 from exchange.services.web.market.units import Markets
 from exchange.services.web.problems import Problem
-from exchange.services.web.proxies import Proxies
+from exchange.services.web.proxies import TrustedProxies
 from exchange.services.web.rate_limit import RateLimit
-from exchange.services.web.streaming.hub import Hub
+from exchange.services.web.streaming.hub import WebSocketHub
 
 
 class Gateway:
@@ -41,13 +41,13 @@ class Gateway:
         self.hosts = {"localhost", urlsplit(url).hostname}
         self.hosts |= {urlsplit(f"//{host}").hostname for host in ctx.config.hosts}
         self.origins = {origin.lower().rstrip("/") for origin in ctx.config.origins}
-        self.proxies = Proxies(ctx.config.trusted_proxies)
-        self.markets, self.rules = Markets(ctx), Rules()
-        self.monitors = {shard: Monitor(ctx, shard) for shard in ctx.shards}
+        self.proxies = TrustedProxies(ctx.config.trusted_proxies)
+        self.markets, self.rules = Markets(ctx), RulesVersions()
+        self.monitors = {shard: ClusterMonitor(ctx, shard) for shard in ctx.shards}
         self.orders = OrderEntry(ctx, self._observe)
         self.margins = MarginFeed(ctx)
-        self.counts = ctx.copies.counts if ctx.copies else Counts()
-        self.hub = Hub(ctx, list(self.monitors.values()), self.counts)
+        self.counts = ctx.copies.counts if ctx.copies else UsageCounts()
+        self.hub = WebSocketHub(ctx, list(self.monitors.values()), self.counts)
         self.reads = RateLimit(ctx.config.read_rate, ctx.copies.buckets if ctx.copies else None)
         self.local_token = _stored_token(ctx.data_dir / "console-token") if ctx.auth.is_open else ""
 

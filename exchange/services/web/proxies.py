@@ -19,7 +19,7 @@ def _parsed(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
     return getattr(address, "ipv4_mapped", None) or address
 
 
-class Proxies:
+class TrustedProxies:
     """The trusted reverse proxies, by whose headers a client's address and scheme are found.
 
     They are the networks of `web.trusted_proxies`. The forwarding headers of all others are

@@ -16,10 +16,10 @@ from exchange.services.runtime import Permission, Principal
 from exchange.services.web.decoding import Params, convert, json_object
 from exchange.services.web.gateway import GATEWAY, Call
 from exchange.services.web.problems import Problem, problem_of
-from exchange.services.web.streaming.peer import Peer
-from exchange.services.web.streaming.topic import Source, Topic, Update
+from exchange.services.web.streaming.peer import WebSocketPeer
+from exchange.services.web.streaming.topic import Topic, TopicSource, TopicUpdate
 
-Updates = AsyncGenerator[Update, None]
+Updates = AsyncGenerator[TopicUpdate, None]
 Producer = TypeVar("Producer", bound=Callable[[Call, Any, Topic], Updates])
 
 
@@ -53,7 +53,7 @@ def channel(
     return register
 
 
-def meter(call: Call, peer: Peer | None = None) -> None:
+def meter(call: Call, peer: WebSocketPeer | None = None) -> None:
     """Count a handshake, or a request of `peer`, against the read rate.
 
     All clients behind a local proxy share one address, so loopback is metered by connection.
@@ -76,10 +76,10 @@ class Unsubscribe(Params, frozen=True):
     topic: str
 
 
-class Session:
+class WebSocketSession:
     """Answers the requests of one connection to the native WebSocket API, in order."""
 
-    def __init__(self, peer: Peer, call: Call) -> None:
+    def __init__(self, peer: WebSocketPeer, call: Call) -> None:
         self._peer = peer
         self._hub = call.gateway.hub
         self._sign_in(call)
@@ -128,7 +128,7 @@ class Session:
                 )
 
 
-async def _source(call: Call, fields: dict[str, Any]) -> Source:
+async def _source(call: Call, fields: dict[str, Any]) -> TopicSource:
     name = str(fields.pop("channel", ""))
     if name not in CHANNELS:
         raise invalid("channel", f"{name[:40]!r} is not one of {', '.join(sorted(CHANNELS))}")
@@ -145,7 +145,7 @@ async def _source(call: Call, fields: dict[str, Any]) -> Source:
         values["follow_moves"] = "followMoves" if values["follow_moves"] else ""
     topic = ":".join((name, *map(str, values.values()))).rstrip(":")
     scope = object() if is_replay else None if is_public else call.principal
-    return Source(
+    return TopicSource(
         topic,
         partial(declared.produce, call, params),
         partial(_render, topic),
@@ -156,7 +156,7 @@ async def _source(call: Call, fields: dict[str, Any]) -> Source:
     )
 
 
-def _render(topic: str, update: Update, before: Update | None) -> list[object]:
+def _render(topic: str, update: TopicUpdate, before: TopicUpdate | None) -> list[object]:
     message: dict[str, object] = {"type": "update" if before else "snapshot", "topic": topic}
     if update.seq:
         message["seq"] = str(update.seq)
@@ -171,7 +171,7 @@ async def _handle(request: web.Request) -> web.StreamResponse:
     call = await gateway.caller(request)
     meter(call)
     async with gateway.hub.connection(request, is_native=True) as peer:
-        session = Session(peer, call)
+        session = WebSocketSession(peer, call)
         async for data in peer.requests():
             if gateway.hub.keeps_up(peer):
                 await session.answer(data)

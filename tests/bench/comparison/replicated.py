@@ -10,7 +10,7 @@ from functools import partial
 import psutil
 
 from chaos.rig.process import SERVE
-from exchange.feeds.index.history import SETTLE_PERIOD_S
+from exchange.feeds.index.event_index import SETTLE_PERIOD_S
 from replication.identity import DR
 from tests.bench.load_client import run_load
 from tests.bench.pipeline_bench import ORDERS, load_of

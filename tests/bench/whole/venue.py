@@ -19,7 +19,7 @@ import psutil
 from cli.bench.lag import SAMPLE_S, LagWatch
 from cli.local.cluster_files import lay_out
 from cli.local.config_edits import edited
-from cli.local.demo_setup import MEMBERS
+from cli.local.demo.starter_market import MEMBERS
 from cli.local.local_auth import SERVICES, local_token, token_path
 from cli.local.local_exchange import read_endpoint
 from cli.local.ports import free_ports

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from chaos.checks.checker import Checker
-from chaos.checks.facts import Fact, facts_of_event
-from chaos.checks.history import History, Key, State
+from chaos.checks.checker import HistoryChecker
+from chaos.checks.facts import ReportFacts, facts_of_event
+from chaos.checks.history import ClientHistory, CommandKey, CommandState
 from chaos.checks.journal_reader import quarantined
 from exchange.engine.build import build_engine
 from exchange.engine.reference.engine import ReferenceEngine
@@ -99,10 +99,10 @@ def written(*entries: list[Command], first: int = 1, ts_ns: int = 1_000) -> list
     ]
 
 
-def answers(entries: list[bytes]) -> dict[tuple[int, int], dict[int, tuple[Fact, ...]]]:
+def answers(entries: list[bytes]) -> dict[tuple[int, int], dict[int, tuple[ReportFacts, ...]]]:
     """(log_index, position) -> member_id -> facts, as an honest node answers."""
     engine = build_engine("reference")
-    found: dict[tuple[int, int], dict[int, tuple[Fact, ...]]] = {}
+    found: dict[tuple[int, int], dict[int, tuple[ReportFacts, ...]]] = {}
     for entry in entries:
         batch = EventBatch(engine.apply(entry))
         for position, records in batch.by_command.items():
@@ -117,7 +117,7 @@ def answers(entries: list[bytes]) -> dict[tuple[int, int], dict[int, tuple[Fact,
     return found
 
 
-A1, A2, B1 = Key("alice", "a1"), Key("alice", "a2"), Key("bob", "b1")
+A1, A2, B1 = CommandKey("alice", "a1"), CommandKey("alice", "a2"), CommandKey("bob", "b1")
 
 
 @pytest.fixture
@@ -126,9 +126,9 @@ def journal() -> list[bytes]:
 
 
 @pytest.fixture
-def history(journal: list[bytes]) -> History:
+def history(journal: list[bytes]) -> ClientHistory:
     seen = answers(journal)
-    history = History()
+    history = ClientHistory()
     for key, kind, place, member in (
         (A1, "submit", (3, 0), ALICE),
         (B1, "submit", (4, 0), BOB),
@@ -139,41 +139,47 @@ def history(journal: list[bytes]) -> History:
     return history
 
 
-def check(journal: list[bytes], history: History, checker: Checker | None = None) -> Checker:
-    checker = checker or Checker()
+def check(
+    journal: list[bytes], history: ClientHistory, checker: HistoryChecker | None = None
+) -> HistoryChecker:
+    checker = checker or HistoryChecker()
     checker.replay(journal)
     checker.check_acknowledged(history.since(0))
-    checker.check_unresolved(history.in_state(State.SENT, State.UNKNOWN, State.REFUSED))
+    checker.check_unresolved(
+        history.in_state(CommandState.SENT, CommandState.UNKNOWN, CommandState.REFUSED)
+    )
     checker.compare_positions()
     return checker
 
 
-def invariants(checker: Checker) -> set[str]:
+def invariants(checker: HistoryChecker) -> set[str]:
     return {violation.invariant for violation in checker.violations}
 
 
-def test_a_sound_run_passes(journal: list[bytes], history: History) -> None:
+def test_a_sound_run_passes(journal: list[bytes], history: ClientHistory) -> None:
     checker = check(journal, history)
 
     assert checker.violations == []
     assert (checker.log_index, checker.commands) == (4, 8)
 
 
-def test_a_lost_acknowledged_command_is_caught(journal: list[bytes], history: History) -> None:
+def test_a_lost_acknowledged_command_is_caught(
+    journal: list[bytes], history: ClientHistory
+) -> None:
     checker = check(written(*ENTRIES[:3], [BUY]), history)
 
     assert [v.text for v in checker.violations if "is not in the log" in v.text]
     assert "I1" in invariants(checker)
 
 
-def test_a_changed_result_is_caught(journal: list[bytes], history: History) -> None:
+def test_a_changed_result_is_caught(journal: list[bytes], history: ClientHistory) -> None:
     history[A1].answers[0] = (history[A1].answers[0][0]._replace(order_id=77),)
 
     assert invariants(check(journal, history)) == {"I1"}
 
 
 def test_an_answer_of_another_place_in_the_log_is_caught(
-    journal: list[bytes], history: History
+    journal: list[bytes], history: ClientHistory
 ) -> None:
     moved: list[list[Command]] = [ENTRIES[0], ENTRIES[1], [EpochStarted(1, "n1")], *ENTRIES[2:]]
 
@@ -194,15 +200,17 @@ class Forgetful:
         return getattr(self._engine, name)
 
 
-def test_a_double_effect_is_caught(journal: list[bytes], history: History) -> None:
+def test_a_double_effect_is_caught(journal: list[bytes], history: ClientHistory) -> None:
     repeated = journal + written([SELL], first=5, ts_ns=2_000)
 
     assert check(repeated, history).violations == []
-    checker = check(repeated, history, Checker(Forgetful()))  # type: ignore[arg-type]
+    checker = check(repeated, history, HistoryChecker(Forgetful()))  # type: ignore[arg-type]
     assert "took effect in entry 3 and again in entry 5" in checker.violations[0].text
 
 
-def test_a_repeat_with_another_outcome_is_caught(journal: list[bytes], history: History) -> None:
+def test_a_repeat_with_another_outcome_is_caught(
+    journal: list[bytes], history: ClientHistory
+) -> None:
     repeated = journal + written([SELL], first=5, ts_ns=2_000)
     honest = answers(repeated)[5, 0][ALICE]
     history.sent(A1, "submit")
@@ -213,26 +221,28 @@ def test_a_repeat_with_another_outcome_is_caught(journal: list[bytes], history: 
     assert invariants(check(repeated, history)) == {"I1"}
 
 
-def test_a_command_without_an_outcome_is_caught(journal: list[bytes], history: History) -> None:
-    history.sent(Key("bob", "b2"), "submit")
-    history.unknown(Key("bob", "b2"))
+def test_a_command_without_an_outcome_is_caught(
+    journal: list[bytes], history: ClientHistory
+) -> None:
+    history.sent(CommandKey("bob", "b2"), "submit")
+    history.unknown(CommandKey("bob", "b2"))
 
     assert invariants(check(journal, history)) == {"I12"}
 
 
-def test_a_missing_entry_is_caught(journal: list[bytes], history: History) -> None:
+def test_a_missing_entry_is_caught(journal: list[bytes], history: ClientHistory) -> None:
     del journal[2]
 
     assert {"I1", "I5"} <= invariants(check(journal, history))
 
 
-def test_a_changed_byte_is_caught(journal: list[bytes], history: History) -> None:
+def test_a_changed_byte_is_caught(journal: list[bytes], history: ClientHistory) -> None:
     journal[2] = journal[2][:-1] + b"?"
 
     assert {"I1", "I11"} <= invariants(check(journal, history))
 
 
-def test_time_that_goes_back_is_caught(journal: list[bytes], history: History) -> None:
+def test_time_that_goes_back_is_caught(journal: list[bytes], history: ClientHistory) -> None:
     journal[3] = written(ENTRIES[3], first=4, ts_ns=1)[0]
 
     assert "I5" in invariants(check(journal, history))
@@ -280,7 +290,7 @@ class Altered:
     ],
 )
 def test_wrong_events_are_caught(kind: str, expected: set[str]) -> None:
-    checker = Checker(Altered(kind))  # type: ignore[arg-type]
+    checker = HistoryChecker(Altered(kind))  # type: ignore[arg-type]
     checker.replay(written(*ENTRIES[:3], [BUY], [SELL]))
     checker.compare_positions()
 
@@ -289,7 +299,7 @@ def test_wrong_events_are_caught(kind: str, expected: set[str]) -> None:
 
 
 def test_another_digest_is_caught(journal: list[bytes]) -> None:
-    checker = Checker()
+    checker = HistoryChecker()
     checker.replay(journal)
     state, events = checker.engine.digest().hex(), checker.engine.events_digest().hex()
 
@@ -304,7 +314,7 @@ def test_another_digest_is_caught(journal: list[bytes]) -> None:
 
 @pytest.mark.parametrize("fault", ["none", "gap", "twice", "late"])
 def test_a_wrong_execution_stream_is_caught(journal: list[bytes], fault: str) -> None:
-    checker = Checker()
+    checker = HistoryChecker()
     checker.replay(journal)
     told = [fact for facts in answers(journal).values() for fact in facts[ALICE]]
     assert len(told) == 3
@@ -316,7 +326,7 @@ def test_a_wrong_execution_stream_is_caught(journal: list[bytes], fault: str) ->
 
 
 def test_a_wrong_book_is_caught(journal: list[bytes]) -> None:
-    checker = Checker()
+    checker = HistoryChecker()
     checker.replay(journal[:3])
 
     checker.check_book(1, [], [(100 * PX, 10)])
@@ -326,20 +336,20 @@ def test_a_wrong_book_is_caught(journal: list[bytes]) -> None:
 
 
 def test_a_refusal_after_a_lost_answer_leaves_the_command_unknown() -> None:
-    history = History()
-    key = Key("alice", "a1")
+    history = ClientHistory()
+    key = CommandKey("alice", "a1")
     history.sent(key, "submit")
     history.refused(key)
-    assert history[key].state is State.REFUSED
+    assert history[key].state is CommandState.REFUSED
     history.sent(key, "submit")
     history.unknown(key)
     history.sent(key, "submit")
     history.refused(key)
-    assert history[key].state is State.UNKNOWN
+    assert history[key].state is CommandState.UNKNOWN
 
 
 def test_an_entry_that_was_cut_and_is_in_the_log_is_caught() -> None:
-    checker = Checker()
+    checker = HistoryChecker()
     log = [b"first", b"second"]
 
     checker.check_cut("n1", [(2, b"unacknowledged"), (3, b"beyond")], log)

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaos.checks.facts import Fact
-from chaos.checks.ouch_stream import Received, check_stream
+from chaos.checks.facts import ReportFacts
+from chaos.checks.ouch_stream import ReceivedMessages, check_stream
 from exchange.model.enums import ExecType
 
 
@@ -29,6 +29,6 @@ from exchange.model.enums import ExecType
 )
 def test_lost_doubled_and_skipped_messages_are_found(runs, log, is_pruned, broken):
     messages = [[SimpleNamespace(kind="J", token=token) for token in run] for run in runs.split()]
-    facts = [Fact(1, 1, ExecType.REJECTED, 1, f"ouch:user:{token}") for token in log]
-    found = check_stream(Received(messages, entered=["a"]), facts, is_pruned=is_pruned)
+    facts = [ReportFacts(1, 1, ExecType.REJECTED, 1, f"ouch:user:{token}") for token in log]
+    found = check_stream(ReceivedMessages(messages, entered=["a"]), facts, is_pruned=is_pruned)
     assert [one.invariant for one in found] == broken

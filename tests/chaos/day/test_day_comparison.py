@@ -7,13 +7,13 @@ from decimal import Decimal
 import pytest
 
 from chaos.__main__ import main
-from chaos.day.comparison import BUST, CORRECTION, TRADE, Row, Source, differences
+from chaos.day.comparison import BUST, CORRECTION, TRADE, TradeSide, TradeSource, differences
 from chaos.day.faults import SERVICE_FAULTS, draw
 
 
 def sides(kind, trade_id, qty, price):
     terms = kind, "A1", trade_id, Decimal(qty), Decimal(price)
-    return [Row(*terms, "buy", "alice"), Row(*terms, "sell", "bob")]
+    return [TradeSide(*terms, "buy", "alice"), TradeSide(*terms, "sell", "bob")]
 
 
 LOG = [
@@ -27,11 +27,14 @@ ALICE = LOG[::2]
 
 
 def found(rows, members=("alice",)):
-    return differences(LOG, Source("fills", rows, members))
+    return differences(LOG, TradeSource("fills", rows, members))
 
 
 def test_a_source_may_report_amendments_or_only_what_stands():
-    public = [Row(TRADE, "A1", 1, Decimal(10), Decimal("100.0100")), Row(TRADE, "A1", 3, 1, 102)]
+    public = [
+        TradeSide(TRADE, "A1", 1, Decimal(10), Decimal("100.0100")),
+        TradeSide(TRADE, "A1", 3, 1, 102),
+    ]
 
     assert found(LOG, ("alice", "bob")) == found(ALICE) == found(public, ()) == []
 
@@ -58,7 +61,7 @@ def test_another_members_fill_is_found():
 def test_many_differences_are_counted():
     log = [row for number in range(1, 9) for row in sides(TRADE, number, 1, 1)]
 
-    assert differences(log, Source("ITCH", []))[5:] == ["ITCH: 3 more trades differ"]
+    assert differences(log, TradeSource("ITCH", []))[5:] == ["ITCH: 3 more trades differ"]
 
 
 @pytest.mark.parametrize("seed", range(5))

@@ -9,8 +9,8 @@ import pytest
 
 from chaos.day import runbooks
 from chaos.day.blotter import DAY_NS, Blotter, Fork
-from chaos.day.comparison import BUST, TRADE, Row
-from chaos.faults.fault import Broken
+from chaos.day.comparison import BUST, TRADE, TradeSide
+from chaos.faults.fault import ExpectationFailed
 
 PLACES = {name: Path("/a b") / name.lower() for name in ("BACKUP", "DATA", "NEW")}
 
@@ -40,12 +40,14 @@ def test_a_runbook_that_the_day_cannot_follow_is_refused(tmp_path, monkeypatch, 
     (tmp_path / "page").write_text(f"# Page\n\n{section}")
     monkeypatch.setattr(runbooks, "DOCS", tmp_path)
 
-    with pytest.raises(Broken, match=told):
+    with pytest.raises(ExpectationFailed, match=told):
         runbooks.commands(("page", "Steps"), **PLACES)
 
 
 def test_only_what_an_ended_session_told_after_the_fork_is_void_also_across_midnight():
-    kept, lost, new = (Row(TRADE, "A", number, Decimal(1), Decimal(1)) for number in (1, 2, 100))
+    kept, lost, new = (
+        TradeSide(TRADE, "A", number, Decimal(1), Decimal(1)) for number in (1, 2, 100)
+    )
     other_shard, lost_bust = kept._replace(trade_id=(1 << 48) + 2), kept._replace(kind=BUST)
     blotter = Blotter()
     for row, time_ns in (kept, DAY_NS - 5), (lost, DAY_NS - 4), (lost_bust, 1), (other_shard, 2):

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from chaos.rig import shim
-from chaos.rig.shim import Levers
+from chaos.rig.shim import ShimControl
 from tests.waiting import until
 
 pytestmark = pytest.mark.skipif(bool(shim.missing()), reason=shim.missing())
@@ -48,17 +48,17 @@ def library(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture
-def levers(library: Path, tmp_path: Path) -> Iterator[Levers]:
+def levers(library: Path, tmp_path: Path) -> Iterator[ShimControl]:
     under = tmp_path / "data"
     under.mkdir()
     (under / "log").write_bytes(b"content")
     (tmp_path / "data-other").write_bytes(b"content")
-    made = Levers(library, tmp_path / "levers", under)
+    made = ShimControl(library, tmp_path / "levers", under)
     yield made
     made.close()
 
 
-def told(levers: Levers, directory: Path, *calls: str) -> list[list[str]]:
+def told(levers: ShimControl, directory: Path, *calls: str) -> list[list[str]]:
     done = subprocess.run(
         [sys.executable, "-c", CALLS, directory / "data/log", directory / "data-other", *calls],
         env={**os.environ, **levers.environment},
@@ -70,7 +70,7 @@ def told(levers: Levers, directory: Path, *calls: str) -> list[list[str]]:
     return [line.split() for line in done.stdout.splitlines()]
 
 
-def test_without_a_fault_everything_goes_through(levers: Levers, tmp_path: Path) -> None:
+def test_without_a_fault_everything_goes_through(levers: ShimControl, tmp_path: Path) -> None:
     calls = ("sync:in", "write:in", "write:meta", "grow:in", "sync:out")
     assert [line[0] for line in told(levers, tmp_path, *calls)] == ["ok"] * 5
     assert (levers.disk_hits, levers.clock_hits) == (0, 0)
@@ -78,7 +78,7 @@ def test_without_a_fault_everything_goes_through(levers: Levers, tmp_path: Path)
 
 
 def test_a_flush_fails_where_it_should_and_a_synchronous_write_is_one(
-    levers: Levers, tmp_path: Path
+    levers: ShimControl, tmp_path: Path
 ) -> None:
     levers.fail_flushes(errno.EIO)
     calls = ("sync:in", "write:meta", "write:in", "sync:out")
@@ -90,7 +90,7 @@ def test_a_flush_fails_where_it_should_and_a_synchronous_write_is_one(
 
 
 def test_writes_fail_and_a_full_disk_still_takes_what_is_allocated(
-    levers: Levers, tmp_path: Path
+    levers: ShimControl, tmp_path: Path
 ) -> None:
     levers.fail_writes(errno.EIO)
     assert [line[0] for line in told(levers, tmp_path, "write:in", "write:out")] == ["EIO", "ok"]
@@ -100,7 +100,7 @@ def test_writes_fail_and_a_full_disk_still_takes_what_is_allocated(
     assert [line[0] for line in lines] == ["ENOSPC", "ok", "ok", "ok"]
 
 
-def test_a_slow_disk_takes_its_time(levers: Levers, tmp_path: Path) -> None:
+def test_a_slow_disk_takes_its_time(levers: ShimControl, tmp_path: Path) -> None:
     levers.slow_disk(50)
     slow, quick = told(levers, tmp_path, "sync:in", "sync:out")
     assert int(slow[1]) >= 50
@@ -108,7 +108,7 @@ def test_a_slow_disk_takes_its_time(levers: Levers, tmp_path: Path) -> None:
     assert levers.disk_hits == 1
 
 
-def test_a_hung_flush_returns_when_it_is_let(levers: Levers, tmp_path: Path) -> None:
+def test_a_hung_flush_returns_when_it_is_let(levers: ShimControl, tmp_path: Path) -> None:
     levers.hang_disk()
     paths = str(tmp_path / "data/log"), str(tmp_path / "data-other")
     command = [sys.executable, "-c", CALLS, *paths]
@@ -125,7 +125,7 @@ def test_a_hung_flush_returns_when_it_is_let(levers: Levers, tmp_path: Path) -> 
     assert output.startswith("ok")
 
 
-def test_the_wall_clock_is_off_by_what_was_said(levers: Levers, tmp_path: Path) -> None:
+def test_the_wall_clock_is_off_by_what_was_said(levers: ShimControl, tmp_path: Path) -> None:
     levers.bend_clock(-3600)
     ((bent, _, took),) = told(levers, tmp_path, "clock")
     off_s = (time.time_ns() - int(bent)) / 1e9

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from chaos.checks.checker import Violation
-from chaos.checks.history import History
+from chaos.checks.history import ClientHistory
 from chaos.clients.probe import Answer, Probe
 from chaos.faults.catalog import BAD_CLOCKS, BAD_DISKS, FAULTS, KILLS, PARTITIONS, PRUNED
 from chaos.faults.fault import NETWORK, RETENTION, SHIM
@@ -18,7 +18,7 @@ from chaos.runs.scenarios import SCENARIOS
 
 
 def probe(*answers: tuple[float, int, str]) -> Probe:
-    made = Probe("127.0.0.1:1", "p1", "ABC", History())
+    made = Probe("127.0.0.1:1", "p1", "ABC", ClientHistory())
     made.answers = [Answer(*answer) for answer in answers]
     return made
 

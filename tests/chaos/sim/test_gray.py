@@ -7,7 +7,7 @@ import pytest
 from chaos.sim.gray import SCENARIOS, violation_of
 from exchange.native.loop import why_unavailable
 from replication.protocol import hand_over
-from replication.protocol.hand_over import HandOver, Trouble
+from replication.protocol.hand_over import HandOverPolicy, Trouble
 from replication.protocol.primary import Primary
 
 
@@ -27,9 +27,9 @@ def test_each_scenario_holds_under_grants(seed):
 @pytest.mark.parametrize(
     ("scenario", "bug", "finding"),
     [
-        (0, (HandOver, "_switch", lambda *_: ""), "an impaired node leads"),
+        (0, (HandOverPolicy, "_switch", lambda *_: ""), "an impaired node leads"),
         (1, (Primary, "is_too_slow", lambda *_: False), "wrong members"),
-        (2, (HandOver, "_trouble_of", lambda *_: Trouble.NONE), "a needless change"),
+        (2, (HandOverPolicy, "_trouble_of", lambda *_: Trouble.NONE), "a needless change"),
         (3, (hand_over, "REST_NS", 0), "without a rest"),
     ],
 )

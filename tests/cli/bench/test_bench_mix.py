@@ -7,15 +7,15 @@ from collections import Counter
 
 import pytest
 
-from cli.bench.maker import Maker, Market
+from cli.bench.maker import BenchMaker, MakerMixMarket
 from exchange.client.messages import Instrument
 
 LISTED = Instrument(tick_size=1, lot_size=1, tick_table=[{"from_price": 100, "tick_size": 5}])
 
 
 def test_quotes_follow_the_tick_table():
-    assert Market(LISTED, 110).quote_prices(buys=True) == [105, 100, 99, 98, 97]
-    assert Market(LISTED, 98).quote_prices(buys=False) == [99, 100, 105, 110, 115]
+    assert MakerMixMarket(LISTED, 110).quote_prices(buys=True) == [105, 100, 99, 98, 97]
+    assert MakerMixMarket(LISTED, 98).quote_prices(buys=False) == [99, 100, 105, 110, 115]
 
 
 def test_the_shares_hold_with_many_requests_in_flight():
@@ -31,7 +31,7 @@ def test_the_shares_hold_with_many_requests_in_flight():
         return ""
 
     async def run():
-        maker = Maker(Market(LISTED, 50), ask, buys=True)
+        maker = BenchMaker(MakerMixMarket(LISTED, 50), ask, buys=True)
         await asyncio.gather(*(maker.send([""]) for _ in range(4000)))
 
     asyncio.run(run())

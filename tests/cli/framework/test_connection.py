@@ -9,7 +9,7 @@ import pytest
 
 from cli.exctl import main
 from cli.framework.connection import resolve
-from cli.framework.verb import tell
+from cli.framework.verb import print_client_error
 from cli.local.local_exchange import DEFAULT_DATA
 from exchange.client import ClientError, Fault
 from tests.cli.conftest import run
@@ -139,5 +139,7 @@ def test_a_certificate_file_is_looked_at_before_it_is_used() -> None:
 def test_who_is_not_known_hears_of_options_not_of_metadata(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    tell(ClientError(Fault("UNAUTHENTICATED", "NOT_AUTHENTICATED", "call as a member")))
+    print_client_error(
+        ClientError(Fault("UNAUTHENTICATED", "NOT_AUTHENTICATED", "call as a member"))
+    )
     assert "--token-file or EXCTL_TOKEN" in capsys.readouterr().err

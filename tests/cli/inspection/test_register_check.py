@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from exchange.config.cluster_config import REGISTER_FILE
-from replication.raft.file import DiskFile
+from replication.raft.file import MirroredDiskFile
 from replication.raft.journal import RaftJournal
 from storage.data_directory import DataDirectory
 from tests.cli.conftest import run
@@ -17,7 +17,7 @@ CLUSTER = bytes(16)
 
 
 def journal(data: Path) -> RaftJournal:
-    return RaftJournal(DiskFile(data / REGISTER_FILE), cluster=CLUSTER, node="n1")
+    return RaftJournal(MirroredDiskFile(data / REGISTER_FILE), cluster=CLUSTER, node="n1")
 
 
 @pytest.mark.parametrize("is_arbiter", [False, True])

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from cli.local.cluster_files import lay_out
+from cli.local.cluster_membership import change_local
 from cli.local.local_auth import turn_on_auth
-from cli.local.member_changes import change_local
 from cli.local.shard_files import lay_out_shards, local_shards, share_secrets_key
 from exchange.config.cluster_config import ClusterNode
 from tests.cli.commands.local.test_init import exchange
@@ -22,11 +22,11 @@ UNFLUSHED = re.compile(
     r"\.(write_text|write_bytes|touch|mkdir|makedirs|rename)\(|shutil\.(copy|move)|open\(.*\"[wx]"
 )
 EXEMPT = {
-    "local/demo_history.py": ["str(lag_ns)"],
-    "local/detached.py": ["log_path"],
+    "local/demo/past_days.py": ["str(lag_ns)"],
+    "local/up/detached.py": ["log_path"],
     "local/host_files.py": ["copytree(authority, copy)"],
     "local/local_exchange.py": ["PID_FILE"],
-    "local/service_process.py": ["path.touch(0o600)", "for line in lines"],
+    "local/up/service_process.py": ["path.touch(0o600)", "for line in lines"],
     "framework/lazy_group.py": ["os.devnull"],
     "recovery/restore.py": ["INCOMPLETE"],  # flushes by itself
     "security/pki.py": ["os.fdopen"],  # flushes by itself

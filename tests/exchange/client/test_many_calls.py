@@ -137,7 +137,7 @@ async def test_close_distinguishes_queued_from_in_flight_orders() -> None:
 async def test_attempt_timeout_grows_until_a_slow_call_succeeds(
     loop_clock: Clock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    pause_s, timeouts, call = 3.5 * ATTEMPT_S, [], route._Method.__call__  # noqa: SLF001
+    pause_s, timeouts, call = 3.5 * ATTEMPT_S, [], route._RoutedMethod.__call__  # noqa: SLF001
 
     def with_real_deadline(method: Any, request: Any, *, timeout: float, **options: Any) -> Any:
         """GRPC cannot read the test's clock: expire at once if the node would be too slow."""
@@ -146,7 +146,7 @@ async def test_attempt_timeout_grows_until_a_slow_call_succeeds(
             timeout = 0.01 if timeout < pause_s else TIMEOUT_S
         return call(method, request, timeout=timeout, **options)
 
-    monkeypatch.setattr(route._Method, "__call__", with_real_deadline)  # noqa: SLF001
+    monkeypatch.setattr(route._RoutedMethod, "__call__", with_real_deadline)  # noqa: SLF001
     async with client_of(Node(pause_s), time_s=TIMEOUT_S) as client:
         sending = asyncio.create_task(client.submit_order("ABC", "buy", 1, "1.00"))
         await eventually(lambda: len(timeouts) >= 3)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
-from exchange.feeds.refdata.directory_parts import Part
+from exchange.feeds.refdata.directory_parts import DirectoryPart
 from exchange.services.runtime.cluster.reference_data import ReferenceData
 
 
@@ -22,7 +22,8 @@ async def loaded(download):
     await data.load()
     parts = list(data.directory.parts())
     tables = [
-        {row for x in parts for row in getattr(x, name)} for name in Part.__struct_fields__[1:]
+        {row for x in parts for row in getattr(x, name)}
+        for name in DirectoryPart.__struct_fields__[1:]
     ]
     return (data.position, data.directory.rules_version, tables), sum(sizes)
 

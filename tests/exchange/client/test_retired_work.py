@@ -10,7 +10,7 @@ import pytest
 from exchange.client import ClientError, NotFoundError
 from exchange.client.messages import FeeSchedule
 from exchange.client.orders.commands import cancel_order, new_order, replace_order
-from exchange.feeds.index import history
+from exchange.feeds.index import event_index
 from exchange.model.batches.order_marks import order_marks, order_marks_plain
 
 COMMANDS = (
@@ -92,7 +92,7 @@ async def test_an_accounts_list_reads_only_its_orders(venue, alice, bob, ops, ha
         for n, account in enumerate(["quiet", *["alice"] * 19] * 8)
     ]
     async with alice.order_session() as session:
-        older = mock.patch.object(history, "runs_of", return_value=())
+        older = mock.patch.object(event_index, "runs_of", return_value=())
         with nullcontext() if has_column else older:
             await session.send(orders[:80])
             await feeds.history.settle()

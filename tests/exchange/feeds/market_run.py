@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from chaos.sim.memory_stores import MemoryEventStore
 from exchange.engine.port import Engine
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.model import event as e
 from exchange.model.batches.batch import EventBatch
 from exchange.model.command import Command
@@ -87,13 +87,13 @@ class MarketRun:
         return [r for batch in self.batches for r in batch.events if r.seq >= start_seq]
 
 
-def memory_history() -> History[Any]:
+def memory_history() -> EventIndex[Any]:
     """A history whose store is in memory; a fault of it fails the test."""
 
     def fail(error: BaseException) -> None:
         raise AssertionError("the event index failed") from error
 
-    return History(MemoryEventStore(), EventBatchRecord, fail)
+    return EventIndex(MemoryEventStore(), EventBatchRecord, fail)
 
 
 def owners(event: Event) -> set[int]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.files import sanctions
-from exchange.files.sanctions import Entry, merged, published
+from exchange.files.sanctions import SanctionsEntry, merged, published
 
 NULLS = "-0- ," * 7
 LISTS = {
@@ -93,13 +93,13 @@ def test_other_tables_are_left_to_the_table_reader(text):
     ],
 )
 def test_birth_years_cover_all_that_a_list_allows(births, years):
-    assert Entry("", [], births=births).birth_years == years
+    assert SanctionsEntry("", [], births=births).birth_years == years
 
 
 def test_too_many_names_are_refused(monkeypatch):
     monkeypatch.setattr(sanctions, "NAMES_MAX", 2)
     with pytest.raises(ValueError, match="more than 2 names"):
-        merged([Entry("", ["a", "b"]), Entry("", ["c"])])
+        merged([SanctionsEntry("", ["a", "b"]), SanctionsEntry("", ["c"])])
 
 
 def test_the_consolidated_screening_list_is_read_and_ofacs_addresses_are_named():

@@ -13,7 +13,7 @@ import pytest
 from exchange.engine.build import build_engine
 from exchange.engine.port import Engine
 from exchange.errors import InvariantViolation
-from exchange.ledger.accounts import Kind, LedgerAccount, Unit
+from exchange.ledger.accounts import LedgerAccount, LedgerAccountKind, Unit
 from exchange.ledger.ledger import Ledger
 from exchange.model import command as c
 from exchange.model.batches.batch import EventBatch
@@ -50,17 +50,21 @@ def assert_agrees(ledger: Ledger, engine: Engine) -> None:
         view = engine.portfolio(number)
         assert view is not None
         for money in view.balances:
-            shown[LedgerAccount(Kind.MEMBER, number, Unit(0, money.currency))] = money.cash
+            shown[LedgerAccount(LedgerAccountKind.MEMBER, number, Unit(0, money.currency))] = (
+                money.cash
+            )
         for held in view.holdings:
-            shown[LedgerAccount(Kind.MEMBER, number, Unit(held.instrument_id, ""))] = held.qty
+            shown[LedgerAccount(LedgerAccountKind.MEMBER, number, Unit(held.instrument_id, ""))] = (
+                held.qty
+            )
             if held.instrument_id in futures:
                 currency = futures[held.instrument_id]
                 owed[currency] = owed.get(currency, 0) - held.cost
     for currency, amount in engine.venue_cash():
-        shown[LedgerAccount(Kind.FEES, 0, Unit(0, currency))] = amount
+        shown[LedgerAccount(LedgerAccountKind.FEES, 0, Unit(0, currency))] = amount
     for currency, amount in owed.items():
-        shown[LedgerAccount(Kind.CLEARING, 0, Unit(0, currency))] = amount
-    outside = {Kind.BANK, Kind.DEPOSITORY}
+        shown[LedgerAccount(LedgerAccountKind.CLEARING, 0, Unit(0, currency))] = amount
+    outside = {LedgerAccountKind.BANK, LedgerAccountKind.DEPOSITORY}
     assert {key: n for key, n in kept.items() if key.kind not in outside} == {
         key: n for key, n in shown.items() if n
     }
@@ -119,7 +123,7 @@ def test_a_future_owes_in_clearing_what_only_one_side_has_settled() -> None:
     desk.send(buy(1, "b", 10, 1_000), sell(2, "s", 10, 1_000))
     desk.send(buy(3, "b2", 10, 1_100), sell(1, "s2", 10, 1_100))
     ledger = folded(desk)
-    clearing = LedgerAccount(Kind.CLEARING, 0, Unit(0, "USD"))
+    clearing = LedgerAccount(LedgerAccountKind.CLEARING, 0, Unit(0, "USD"))
     assert ledger.balance(clearing) == -1_000 * UNIT
     assert_agrees(ledger, desk.engine)
     desk.send(c.CloseSession(0, *desk.tail()))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.errors import InvariantViolation
-from exchange.ledger.reported_trades import KEPT, ToldTrades
+from exchange.ledger.reported_trades import KEPT, TradeFingerprints
 
 
 def prints(*numbers: int) -> bytes:
@@ -13,7 +13,7 @@ def prints(*numbers: int) -> bytes:
 
 
 def test_they_begin_with_the_first_that_is_told_and_follow_each_other() -> None:
-    told = ToldTrades()
+    told = TradeFingerprints()
     assert not told.knows(0)
     told.add(7, prints(70, 80))
     told.add(9, prints(90))
@@ -24,7 +24,7 @@ def test_they_begin_with_the_first_that_is_told_and_follow_each_other() -> None:
 
 
 def test_a_revision_holds_against_what_the_trade_is_by_now() -> None:
-    told = ToldTrades()
+    told = TradeFingerprints()
     told.add(7, prints(70, 80))
     assert not told.revise(8, 70, 81)
     assert told.revise(8, 80, 81)
@@ -34,7 +34,7 @@ def test_a_revision_holds_against_what_the_trade_is_by_now() -> None:
 
 
 def test_old_trades_are_forgotten_but_not_where_they_go_on() -> None:
-    told = ToldTrades()
+    told = TradeFingerprints()
     told.add(7, prints(70, 80))
     told.add(9, bytes(16 * KEPT))
     assert not told.knows(8)

@@ -14,7 +14,7 @@ from exchange.api.v1 import cluster_service_pb2 as cluster
 from exchange.api.v1 import market_data_service_pb2 as market
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.node.market.leadership import CUT_OFF_S
-from replication.log_view import LogView
+from replication.log_view import RoleView
 from tests.exchange.node_api.venue import M1, Venue, limit, refused
 
 SERVING = health_pb2.HealthCheckResponse.SERVING
@@ -30,7 +30,7 @@ async def _health(venue: Venue, service: str) -> int:
 
 def depose(venue: Venue) -> None:
     """Another node leads from now on."""
-    venue.log._view = LogView("standby", 2, "n2")  # noqa: SLF001 - a log of one node never does so
+    venue.log._view = RoleView("standby", 2, "n2")  # noqa: SLF001 - a log of one node never does so
     venue.log._on_change()  # noqa: SLF001
 
 

@@ -23,7 +23,7 @@ from exchange.api.v1 import order_service_pb2 as orders
 from exchange.config.node_config import LimitsConfig, NodeConfig
 from exchange.errors import InvariantViolation, OperatorFault
 from exchange.node.cluster.arbiter_core import ArbiterCore
-from exchange.node_api.server import GatewayServer
+from exchange.node_api.server import NodeApiServer
 from tests.clock import Clock
 from tests.exchange.node_api.venue import M1, Venue, limit, refused
 from tests.waiting import eventually
@@ -68,7 +68,7 @@ async def test_reflection_lists_the_services(venue: Venue) -> None:
 async def test_a_node_without_a_market_refuses_its_calls_by_name() -> None:
     core = ArbiterCore("test-cluster", "arbiter", list, lambda _: None)
     config = NodeConfig(data_dir="memory", listen="127.0.0.1:0")
-    server = GatewayServer(core, config, registry=CollectorRegistry(), only_status=True)
+    server = NodeApiServer(core, config, registry=CollectorRegistry(), only_status=True)
     await server.start()
     async with aio.insecure_channel(f"127.0.0.1:{server.port}") as channel:
         trading: Any = order_service_pb2_grpc.OrderServiceStub(channel)
@@ -94,7 +94,7 @@ async def test_a_node_without_a_market_refuses_its_calls_by_name() -> None:
 
 async def test_taken_port_is_refused_by_name(venue: Venue) -> None:
     config = NodeConfig(data_dir="memory", listen=f"127.0.0.1:{venue.server.port}")
-    second = GatewayServer(venue.core, config, registry=venue.registry)
+    second = NodeApiServer(venue.core, config, registry=venue.registry)
 
     with pytest.raises(OperatorFault, match=f"127.0.0.1:{venue.server.port}"):
         await second.start()

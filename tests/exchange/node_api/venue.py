@@ -33,15 +33,15 @@ from exchange.api.v1 import order_service_pb2 as orders
 from exchange.config.node_config import AuthConfig, LimitsConfig, NodeConfig, TlsConfig
 from exchange.engine.build import build_engine
 from exchange.engine.capture import SnapshotBytes
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.node.market.alarms import Alarms
-from exchange.node.market.core import Identity, MarketCore, Parts
+from exchange.node.market.core import MarketComponents, MarketCore, NodeIdentity
 from exchange.node.market.snapshot_pace import SnapshotPace
 from exchange.node_api.cluster_ports import ClusterControl
-from exchange.node_api.server import GatewayServer
+from exchange.node_api.server import NodeApiServer
 from exchange.rpc.ports import NodeStatus, SnapshotResult
 from exchange.sequencer.clock import SystemClock
-from exchange.sequencer.sequencer import Bounds
+from exchange.sequencer.sequencer import QueueLimits
 from replication.local_log import LocalLog
 from storage.event_layout import EventBatchRecord
 from storage.memory import MemoryJournal
@@ -84,16 +84,18 @@ class Venue:
 
     async def __aenter__(self) -> Self:
         self.events = MemoryEventStore()
-        self.history: History[Any] = History(self.events, EventBatchRecord, self.faults.append)
+        self.history: EventIndex[Any] = EventIndex(
+            self.events, EventBatchRecord, self.faults.append
+        )
         self.log = LocalLog(MemoryJournal(), epoch=1, node_name="n1")
         self.core = MarketCore(
-            Identity("test-cluster", "n1"),
-            Parts(
+            NodeIdentity("test-cluster", "n1"),
+            MarketComponents(
                 build_engine("reference"),
                 self.log,
                 SystemClock(),
                 self.history,
-                Bounds(
+                QueueLimits(
                     entry_commands=4096,
                     entry_bytes=1 << 20,
                     pending_commands=self._pending_commands,
@@ -109,7 +111,7 @@ class Venue:
         )
         self.core.start()
         await self.core.leadership.until_open()
-        self.server = GatewayServer(
+        self.server = NodeApiServer(
             self.core,
             self.config,
             cluster=self._cluster,

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.protocols.soupbintcp import Login, ServerSession, SoupError, packet
+from exchange.protocols.soupbintcp import ServerSession, SoupError, SoupLogin, packet
 
 
 def test_a_session_from_login_to_logout_in_single_bytes():
-    session, login, got = ServerSession(0), Login("alice", "secret", "S1", 5), []
+    session, login, got = ServerSession(0), SoupLogin("alice", "secret", "S1", 5), []
     for byte in login.encode() + b"\0\1R\0\3Uhi\0\1O\0\2Ux":
         for item in session.receive(bytes([byte]), 0):
             got.append(item)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from exchange.scenario import MalformedScenario, Outcome, parse, run
+from exchange.scenario import MalformedScenario, ScenarioResult, parse, run
 from exchange.scenario.grammar import COMMANDS, EXPECTATIONS, LOOKS, SETUP
 from tests.effort import often
 from tests.strategies import CHARACTERS
@@ -56,7 +56,7 @@ _line = st.one_of(
 )
 
 
-def outcome_or_fault(text: str) -> Outcome | MalformedScenario:
+def outcome_or_fault(text: str) -> ScenarioResult | MalformedScenario:
     """What comes of a text; any other exception is a fault of ours."""
     try:
         return run(parse("any.txt", text))

@@ -5,32 +5,34 @@ from __future__ import annotations
 import pytest
 
 from exchange.scenario.compare import holds, matches, relevant
-from exchange.scenario.statement import Expectation, Kind, Statement, Words
+from exchange.scenario.statement import Expectation, LineTokens, Statement, StatementKind
 
-CANCELED = Words("canceled", ("A1",), {"leaves": "50", "reason": "REQUESTED"})
-ACCEPTED = Words("accepted", ("A1",))
-COUNT = Words("mass_canceled", ("m1",), {"count": "1"})
+CANCELED = LineTokens("canceled", ("A1",), {"leaves": "50", "reason": "REQUESTED"})
+ACCEPTED = LineTokens("accepted", ("A1",))
+COUNT = LineTokens("mass_canceled", ("m1",), {"count": "1"})
 
 
-def statement(*expected: Words, wildcard: bool = False) -> Statement:
+def statement(*expected: LineTokens, wildcard: bool = False) -> Statement:
     lines = tuple(Expectation(2 + at, words) for at, words in enumerate(expected))
-    return Statement(1, Kind.COMMAND, "> ...", Words("cancel"), lines, 9 if wildcard else 0)
+    return Statement(
+        1, StatementKind.COMMAND, "> ...", LineTokens("cancel"), lines, 9 if wildcard else 0
+    )
 
 
 @pytest.mark.parametrize(
     ("expected", "same"),
     [
-        (Words("canceled", ("A1",)), True),
-        (Words("canceled", ("A1",), {"leaves": "50.0"}), True),
-        (Words("canceled", ("A1",), {"reason": "REQUESTED", "leaves": "50"}), True),
-        (Words("canceled", ("A1",), {"leaves": "51"}), False),
-        (Words("canceled", ("A1",), {"price": "10"}), False),
-        (Words("canceled", ("A2",)), False),
-        (Words("expired", ("A1",)), False),
-        (Words("canceled", ("A1",), flags=("poss_dup",)), False),
+        (LineTokens("canceled", ("A1",)), True),
+        (LineTokens("canceled", ("A1",), {"leaves": "50.0"}), True),
+        (LineTokens("canceled", ("A1",), {"reason": "REQUESTED", "leaves": "50"}), True),
+        (LineTokens("canceled", ("A1",), {"leaves": "51"}), False),
+        (LineTokens("canceled", ("A1",), {"price": "10"}), False),
+        (LineTokens("canceled", ("A2",)), False),
+        (LineTokens("expired", ("A1",)), False),
+        (LineTokens("canceled", ("A1",), flags=("poss_dup",)), False),
     ],
 )
-def test_only_what_is_written_is_compared(expected: Words, *, same: bool) -> None:
+def test_only_what_is_written_is_compared(expected: LineTokens, *, same: bool) -> None:
     assert matches(expected, CANCELED) is same
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.scenario import MalformedScenario, parse
-from exchange.scenario.statement import Kind, Words
+from exchange.scenario.statement import LineTokens, StatementKind
 
 ABC = "instrument ABC tick=0.01 lot=1\n"
 
@@ -21,14 +21,14 @@ def test_a_statement_is_taken_apart() -> None:
     )
     (statement,) = parse("story.txt", text).statements
 
-    assert (statement.line_no, statement.kind) == (3, Kind.COMMAND)
+    assert (statement.line_no, statement.kind) == (3, StatementKind.COMMAND)
     assert statement.text == "> new m1 A3 ABC buy 100 @ 10.00 tif=GTC post_only"
-    assert statement.words == Words(
+    assert statement.words == LineTokens(
         "new", ("m1", "A3", "ABC", "buy", "100", "10.00"), {"tif": "GTC"}, ("post_only",)
     )
     accepted, trade = statement.expectations
-    assert accepted.words == Words("accepted", ("A3",))
-    assert trade.words == Words("trade", ("A3", "B1", "5", "10"), {"id": "T1"})
+    assert accepted.words == LineTokens("accepted", ("A3",))
+    assert trade.words == LineTokens("trade", ("A3", "B1", "5", "10"), {"id": "T1"})
     assert (accepted.line_no, trade.line_no, statement.wildcard_line) == (4, 5, 6)
 
 
@@ -46,7 +46,7 @@ def test_a_book_has_its_levels() -> None:
 def test_words_may_be_separated_by_any_blanks() -> None:
     (statement,) = parse("story.txt", "\tinstrument\tABC   tick=0.01\tlot=1\r\n").statements
 
-    assert statement.words == Words("instrument", ("ABC",), {"tick": "0.01", "lot": "1"})
+    assert statement.words == LineTokens("instrument", ("ABC",), {"tick": "0.01", "lot": "1"})
 
 
 def test_a_hash_inside_a_word_is_no_comment() -> None:

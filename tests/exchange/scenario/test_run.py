@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 
 from exchange.scenario import MalformedScenario, UnsupportedScenario, parse, run
-from exchange.scenario.run import Difference, Outcome
+from exchange.scenario.run import Difference, ScenarioResult
 
 ABC = "instrument ABC tick=0.01 lot=1\n"
 
 
-def story(*lines: str) -> Outcome:
+def story(*lines: str) -> ScenarioResult:
     return run(parse("story.txt", ABC + "\n".join(lines) + "\n"))
 
 

@@ -13,14 +13,14 @@ from exchange.schedule.document import JSON, TOML, document_of, read_document, w
 from exchange.schedule.faults import ScheduleFault
 from exchange.schedule.moments import parse_moment
 from exchange.schedule.sessions import read_sessions
-from exchange.schedule.templates import DAY_TEMPLATES, Plan, plan_days
+from exchange.schedule.templates import DAY_TEMPLATES, SchedulePlan, plan_days
 from exchange.schedule.validation import judge, planned_phase, still_to_come
 
 NEW_YORK = "America/New_York"
 HEAD = 'format = 1\nzone = "America/New_York"\n'
 
 
-def week() -> Plan:
+def week() -> SchedulePlan:
     found = read_sessions("XNYS", date(2026, 3, 6), date(2026, 3, 10))
     return plan_days(found, DAY_TEMPLATES["equity"])
 
@@ -41,7 +41,7 @@ def test_a_file_by_hand_may_use_local_times() -> None:
 
     at_ns = parse_moment("2026-03-09T13:25:00Z", now_ns=0)
     opening = ScheduleStep(at_ns, Phase.OPENING_AUCTION.value, 5 * MINUTE_NS)
-    assert document.plan(0) == Plan((opening,), ())
+    assert document.plan(0) == SchedulePlan((opening,), ())
     assert document.day_ends is None
     assert document.scope() == ("", None)
 
@@ -111,12 +111,12 @@ PRE_OPEN = step("2026-03-09 08:30Z", Phase.PRE_OPEN)
 def test_nonsense_is_refused_before_the_engine_does(steps: list[ScheduleStep], words: str) -> None:
     now_ns = parse_moment("2026-03-09 08:00Z", now_ns=0)
     with pytest.raises(ScheduleFault, match=words):
-        judge(Plan(tuple(steps), ()), now_ns=now_ns)
+        judge(SchedulePlan(tuple(steps), ()), now_ns=now_ns)
 
 
 def test_day_ends_rise() -> None:
     with pytest.raises(ScheduleFault, match="SCHEDULE_OVERLAPS: day end 2"):
-        judge(Plan((), (10**18, 10**18)))
+        judge(SchedulePlan((), (10**18, 10**18)))
 
 
 def test_what_is_left_of_a_running_day() -> None:

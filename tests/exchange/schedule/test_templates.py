@@ -21,7 +21,13 @@ from exchange.model.market.trading_rules import MINUTE_NS, DayEnd, default_rules
 from exchange.schedule.faults import ScheduleFault
 from exchange.schedule.moments import parse_moment, show_moment
 from exchange.schedule.sessions import CalendarSessions, read_sessions
-from exchange.schedule.templates import DAY_TEMPLATES, DayTemplate, Plan, plan_always, plan_days
+from exchange.schedule.templates import (
+    DAY_TEMPLATES,
+    DayTemplate,
+    SchedulePlan,
+    plan_always,
+    plan_days,
+)
 from exchange.schedule.validation import judge
 from tests.effort import often
 from tests.recorder import ABC, Recorder
@@ -31,7 +37,7 @@ EQUITY = DAY_TEMPLATES["equity"]
 sessions_of = cache(read_sessions)
 
 
-def told(plan: Plan, zone: str) -> list[str]:
+def told(plan: SchedulePlan, zone: str) -> list[str]:
     local = ZoneInfo(zone)
     return [
         f"{show_moment(step.ts_ns, local)[5:16]} {Phase(step.phase).name}"
@@ -40,7 +46,7 @@ def told(plan: Plan, zone: str) -> list[str]:
     ]
 
 
-def of_equity(calendar: str, first: date, last: date, day: DayTemplate = EQUITY) -> Plan:
+def of_equity(calendar: str, first: date, last: date, day: DayTemplate = EQUITY) -> SchedulePlan:
     plan = plan_days(sessions_of(calendar, first, last), day)
     judge(plan)
     return plan

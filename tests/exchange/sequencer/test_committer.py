@@ -25,10 +25,10 @@ from exchange.model.command import Command, CreateMember, NewOrder
 from exchange.model.enums import TimeInForce
 from exchange.model.event import AdminAccepted, Expired
 from exchange.model.wire.codec import BatchStatus, encode_batch, encode_command
-from exchange.sequencer.applier import Applied
-from exchange.sequencer.committer import Committer, Handover
+from exchange.sequencer.applier import AppliedEntry
+from exchange.sequencer.committer import Committer, CommitterCallbacks
 from exchange.sequencer.ports import LogView
-from exchange.sequencer.sequencer import Bounds, Sequencer
+from exchange.sequencer.sequencer import QueueLimits, Sequencer
 from exchange.sequencer.submission import Submission
 from replication.local_log import LocalLog
 from storage.errors import DiskFaultError
@@ -55,11 +55,11 @@ class Rig:
         *,
         engine: Engine | None = None,
         journal: MemoryJournal | None = None,
-        bounds: Bounds | None = None,
-        deliver: Callable[[Applied], None] | None = None,
+        bounds: QueueLimits | None = None,
+        deliver: Callable[[AppliedEntry], None] | None = None,
     ) -> None:
         self.trail: list[tuple[str, int]] = []
-        self.delivered: queue.Queue[Applied] = queue.Queue()
+        self.delivered: queue.Queue[AppliedEntry] = queue.Queue()
         self.faults: queue.Queue[BaseException] = queue.Queue()
         self.views: queue.Queue[LogView] = queue.Queue()
         self.abandoned: queue.Queue[tuple[int, ExchangeError]] = queue.Queue()
@@ -74,12 +74,12 @@ class Rig:
                 next_index=self.engine.applied_index + 1,
                 last_ts_ns=self.engine.now_ns,
                 epoch=1,
-                bounds=bounds or Bounds(),
+                bounds=bounds or QueueLimits(),
             ),
             log=LocalLog(self.journal, epoch=1, node_name="n1"),
             engine=self.engine,
             clock=self.clock,
-            to=Handover(
+            to=CommitterCallbacks(
                 lambda run: [*map(deliver or self._deliver, run)],
                 self._abandon,
                 self.views.put,
@@ -99,7 +99,7 @@ class Rig:
 
         setattr(part, act, told)
 
-    def _deliver(self, applied: Applied) -> None:
+    def _deliver(self, applied: AppliedEntry) -> None:
         self.trail.append(("deliver", applied.draft.log_index))
         self.threads.add(threading.current_thread().name)
         self.delivered.put(applied)
@@ -111,7 +111,7 @@ class Rig:
         body = b"".join(encode_command(command) for command in commands)
         self.committer.submit(Submission(body, len(commands), _ignore, _ignore))
 
-    def next(self) -> Applied:
+    def next(self) -> AppliedEntry:
         return self.delivered.get(timeout=TIMEOUT_S)
 
 
@@ -183,7 +183,7 @@ def test_stopping_without_start_and_stopping_twice_do_no_harm() -> None:
 
 
 def test_refusals_of_the_sequencer_reach_the_caller_and_stop_nothing() -> None:
-    rig = Rig(bounds=Bounds(entry_commands=2, pending_commands=2))
+    rig = Rig(bounds=QueueLimits(entry_commands=2, pending_commands=2))
     with pytest.raises(ClientFault):
         rig.submit(member(1), member(2), member(3))
     rig.submit(member(1), member(2))
@@ -208,7 +208,7 @@ def test_a_query_never_sees_state_whose_events_were_not_handed_over() -> None:
     delivering, go_on, answered = (threading.Event() for _ in range(3))
     seen: list[int] = []
 
-    def deliver(_: Applied) -> None:
+    def deliver(_: AppliedEntry) -> None:
         delivering.set()
         assert go_on.wait(TIMEOUT_S)
 
@@ -327,7 +327,7 @@ def test_a_fault_is_reported_once_and_stops_the_committer(
 
 
 def test_a_fault_of_deliver_is_a_fault_of_the_node() -> None:
-    def fail(_: Applied) -> None:
+    def fail(_: AppliedEntry) -> None:
         raise LookupError("a feed")
 
     rig = Rig(deliver=fail)

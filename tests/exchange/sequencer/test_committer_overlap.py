@@ -108,7 +108,7 @@ def test_every_entry_is_durable_then_applied_then_delivered_in_log_order(seed: i
 
 def test_a_change_of_role_waits_for_the_entry_that_is_being_applied() -> None:
     """The committed entry is answered; the uncommitted one gets OutcomeUnknown."""
-    rig = WindowRig(log_view.LogView(log_view.PRIMARY, 1, "n1", 1))
+    rig = WindowRig(log_view.RoleView(log_view.PRIMARY, 1, "n1", 1))
     applying, go_on = threading.Event(), threading.Event()
     apply = rig.engine.apply
 

@@ -14,10 +14,10 @@ from exchange.model.batches.batch import Outcome
 from exchange.model.command import CreateMember, EpochStarted
 from exchange.model.wire.codec import decode_entry_head, encode_command, encode_entry
 from exchange.sequencer import applier, committer, writer
-from exchange.sequencer.applier import Applied
-from exchange.sequencer.committer import Committer, Handover
+from exchange.sequencer.applier import AppliedEntry
+from exchange.sequencer.committer import Committer, CommitterCallbacks
 from exchange.sequencer.ports import LogView
-from exchange.sequencer.sequencer import Bounds, Sequencer
+from exchange.sequencer.sequencer import QueueLimits, Sequencer
 from exchange.sequencer.submission import Submission
 from replication import log_view
 from storage.memory import MemoryJournal
@@ -28,7 +28,7 @@ from tests.waiting import TIMEOUT_S, until
 class HeldLog(MemoryJournal):
     """A log whose entries are committed when the test says so."""
 
-    def __init__(self, view: log_view.LogView) -> None:
+    def __init__(self, view: log_view.RoleView) -> None:
         super().__init__()
         self.view = view
         self.held_index = 0
@@ -66,7 +66,7 @@ class HeldLog(MemoryJournal):
         self.on_change()
 
     def turn(self, role: str, epoch: int, primary: str = "", since: int = 0) -> None:
-        self.view = log_view.LogView(role, epoch, primary, since)
+        self.view = log_view.RoleView(role, epoch, primary, since)
         self.on_change()
 
 
@@ -76,19 +76,19 @@ class Clock:
 
 
 class Rig:
-    def __init__(self, view: log_view.LogView) -> None:
+    def __init__(self, view: log_view.RoleView) -> None:
         self.log = HeldLog(view)
-        self.delivered: queue.Queue[Applied] = queue.Queue()
+        self.delivered: queue.Queue[AppliedEntry] = queue.Queue()
         self.abandoned: queue.Queue[tuple[list[Submission], ExchangeError]] = queue.Queue()
         self.views: queue.Queue[LogView] = queue.Queue()
         self.faults: queue.Queue[BaseException] = queue.Queue()
         self.engine = build_engine("reference")
         self.committer = Committer(
-            sequencer=Sequencer(next_index=1, last_ts_ns=0, epoch=0, bounds=Bounds()),
+            sequencer=Sequencer(next_index=1, last_ts_ns=0, epoch=0, bounds=QueueLimits()),
             log=self.log,
             engine=self.engine,
             clock=Clock(),
-            to=Handover(
+            to=CommitterCallbacks(
                 lambda run: [*map(self._deliver, run)],
                 lambda submissions, error: self.abandoned.put((submissions, error)),
                 self.views.put,
@@ -98,7 +98,7 @@ class Rig:
         )
         self.committer.start()
 
-    def _deliver(self, applied: Applied) -> None:
+    def _deliver(self, applied: AppliedEntry) -> None:
         self.delivered.put(applied)
 
     def submit(self, number: int) -> None:
@@ -123,7 +123,7 @@ def _ignore(_: Outcome | ExchangeError) -> None:
 
 @pytest.fixture
 def rig() -> Iterator[Rig]:
-    made = Rig(log_view.LogView(log_view.PRIMARY, 4, "n1", 4))
+    made = Rig(log_view.RoleView(log_view.PRIMARY, 4, "n1", 4))
     yield made
     made.log.commit(made.log.last_index)
     made.committer.stop()
@@ -245,7 +245,7 @@ def test_losing_and_regaining_leadership_unnoticed_abandons_entries_in_flight(ri
 
 
 def test_a_follower_applies_committed_entries_and_leads_from_the_end_of_its_log() -> None:
-    rig = Rig(log_view.LogView(log_view.STANDBY, 4, "n2"))
+    rig = Rig(log_view.RoleView(log_view.STANDBY, 4, "n2"))
     with pytest.raises(NotLeader):
         rig.submit(1)
     bodies = [encode_command(EpochStarted(4, "n2"))]
@@ -268,7 +268,7 @@ def test_a_follower_applies_committed_entries_and_leads_from_the_end_of_its_log(
 
 
 def test_the_log_is_told_of_every_entry_that_was_applied() -> None:
-    rig = Rig(log_view.LogView(log_view.STANDBY, 4, "n2"))
+    rig = Rig(log_view.RoleView(log_view.STANDBY, 4, "n2"))
     for index in range(1, 8):
         rig.log.append([(index, encode_entry(index, 4, START_NS, 0, b""))])
     rig.log.commit(7)
@@ -281,7 +281,7 @@ def test_slow_subscribers_apply_backpressure_to_a_follower(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(applier, "UNDELIVERED_ENTRIES", 3)
-    rig = Rig(log_view.LogView(log_view.STANDBY, 4, "n2"))
+    rig = Rig(log_view.RoleView(log_view.STANDBY, 4, "n2"))
     for index in range(1, 9):
         rig.log.append([(index, encode_entry(index, 4, START_NS, 0, b""))])
     rig.log.commit(8)
@@ -313,7 +313,7 @@ def test_stopping_gives_up_on_what_is_never_committed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(committer, "STOP_GRACE_S", 0.05)
-    rig = Rig(log_view.LogView(log_view.PRIMARY, 1, "n1", 1))
+    rig = Rig(log_view.RoleView(log_view.PRIMARY, 1, "n1", 1))
     rig.submit(1)
     rig.until_written(2)
     rig.committer.stop()

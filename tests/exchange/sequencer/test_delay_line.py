@@ -6,8 +6,8 @@ from collections import Counter
 
 from exchange.model.command import CancelOrder, MassCancel
 from exchange.model.wire.codec import encode_command
-from exchange.sequencer.delay_line import DelayLine, Fairness
-from exchange.sequencer.sequencer import Bounds, Sequencer
+from exchange.sequencer.delay_line import DelayLine, SpeedBumpSettings
+from exchange.sequencer.sequencer import QueueLimits, Sequencer
 from exchange.sequencer.submission import Submission
 from tests.recorder import buy
 
@@ -23,7 +23,7 @@ def order(name, owner=1, at_ns=0):
 
 def line_with(**settings):
     line = DelayLine()
-    line.settings = Fairness(**settings)
+    line.settings = SpeedBumpSettings(**settings)
     return line
 
 
@@ -31,7 +31,7 @@ def test_the_bump_keeps_arrival_order_also_when_it_is_turned_off():
     line, orders = line_with(speed_bump_us=350), [order("a"), order("b", 2, 5), order("c", 1, 9)]
     assert all(map(line.hold, orders[:2]))
     assert not line.hold(order("operator", 0))
-    line.settings = Fairness()
+    line.settings = SpeedBumpSettings()
     assert line.hold(orders[2])
     assert [line.release(ns) for ns in (349_999, 350_000, 350_005)] == [[], orders[:1], orders[1:]]
     assert not line.hold(order("d"))
@@ -69,8 +69,8 @@ def test_neither_speed_nor_volume_gives_priority_in_a_batch_window():
 
 
 def test_held_orders_are_given_back_when_leadership_ends():
-    sequencer = Sequencer(next_index=1, last_ts_ns=0, epoch=1, bounds=Bounds())
-    sequencer.delays.settings = Fairness(350)
+    sequencer = Sequencer(next_index=1, last_ts_ns=0, epoch=1, bounds=QueueLimits())
+    sequencer.delays.settings = SpeedBumpSettings(350)
     sequencer.admit(order("a"))
     assert (sequencer.draft(1, None), sequencer.pending_commands) == (None, 1)
     assert (sequencer.drop(), sequencer.pending_commands) == ([order("a")], 0)

@@ -21,10 +21,10 @@ from exchange.model.wire.codec import (
     decode_entry_head,
     encode_command,
 )
-from exchange.sequencer.sequencer import Bounds, Draft, Sequencer
+from exchange.sequencer.sequencer import Draft, QueueLimits, Sequencer
 from exchange.sequencer.submission import Submission
 
-BOUNDS = Bounds(entry_commands=4, entry_bytes=200, pending_commands=10, pending_bytes=500)
+BOUNDS = QueueLimits(entry_commands=4, entry_bytes=200, pending_commands=10, pending_bytes=500)
 SIZE = len(encode_command(EpochStarted(0, "n")))
 """Bytes of one command as `submission` makes it."""
 
@@ -39,7 +39,7 @@ def submission(number: int, count: int = 1, owner: int = 0) -> Submission:
     return Submission(body, count, unanswered, unanswered, owner)
 
 
-def sequencer(bounds: Bounds = BOUNDS, last_ts_ns: int = 0) -> Sequencer:
+def sequencer(bounds: QueueLimits = BOUNDS, last_ts_ns: int = 0) -> Sequencer:
     return Sequencer(next_index=1, last_ts_ns=last_ts_ns, epoch=3, bounds=bounds)
 
 
@@ -93,7 +93,9 @@ def positions(draft: Draft) -> list[int]:
     [(BOUNDS, 5), (BOUNDS._replace(entry_bytes=2 * SIZE - 1), 2)],
     ids=["commands", "bytes"],
 )
-def test_a_submission_larger_than_an_entry_is_refused_for_good(bounds: Bounds, count: int) -> None:
+def test_a_submission_larger_than_an_entry_is_refused_for_good(
+    bounds: QueueLimits, count: int
+) -> None:
     machine = sequencer(bounds)
     with pytest.raises(ClientFault, match="split it") as raised:
         machine.admit(submission(1, count))
@@ -106,7 +108,9 @@ def test_a_submission_larger_than_an_entry_is_refused_for_good(bounds: Bounds, c
     [(BOUNDS, 10), (BOUNDS._replace(pending_bytes=3 * SIZE), 3)],
     ids=["commands", "bytes"],
 )
-def test_a_full_queue_refuses_until_entries_are_answered(bounds: Bounds, admitted: int) -> None:
+def test_a_full_queue_refuses_until_entries_are_answered(
+    bounds: QueueLimits, admitted: int
+) -> None:
     machine = sequencer(bounds)
     for number in range(admitted):
         machine.admit(submission(number))
@@ -124,7 +128,7 @@ def test_a_full_queue_refuses_until_entries_are_answered(bounds: Bounds, admitte
 
 
 @pytest.mark.parametrize("bounds", [BOUNDS, BOUNDS._replace(pending_bytes=10 * SIZE)])
-def test_an_owner_holds_no_more_queue_capacity_than_remains_free(bounds: Bounds) -> None:
+def test_an_owner_holds_no_more_queue_capacity_than_remains_free(bounds: QueueLimits) -> None:
     """However much one member sends, another one's command and an operator's get in."""
     machine = sequencer(bounds._replace(pending_commands=10 if bounds is BOUNDS else 99))
 
@@ -181,9 +185,12 @@ def test_timestamps_are_capped_at_the_field_maximum() -> None:
 
 @pytest.mark.parametrize(
     "bounds",
-    [Bounds(entry_commands=ENTRY_COMMANDS_MAX + 1), Bounds(entry_bytes=ENTRY_BYTES_MAX + 1)],
+    [
+        QueueLimits(entry_commands=ENTRY_COMMANDS_MAX + 1),
+        QueueLimits(entry_bytes=ENTRY_BYTES_MAX + 1),
+    ],
 )
-def test_bounds_above_those_of_the_format_are_refused(bounds: Bounds) -> None:
+def test_bounds_above_those_of_the_format_are_refused(bounds: QueueLimits) -> None:
     with pytest.raises(ValueError, match=str(ENTRY_COMMANDS_MAX)):
         sequencer(bounds)
 
@@ -267,7 +274,7 @@ def check_entries(drafts: list[Draft], last_ts_ns: int) -> None:
 
 
 def test_a_member_whose_share_is_full_can_still_cancel_and_leaves_room_for_others() -> None:
-    machine = sequencer(Bounds(pending_commands=100))
+    machine = sequencer(QueueLimits(pending_commands=100))
     cancel = encode_command(CancelOrder(member_id=1, cl_ord_id="c", orig_cl_ord_id="o", order_id=0))
 
     def admitted(one: Submission) -> int:

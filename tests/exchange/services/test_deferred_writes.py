@@ -12,7 +12,7 @@ from exchange.model.enums import ExecType
 from exchange.protocols.moldudp64 import join_messages
 from exchange.services.itch import message_log
 from exchange.services.marketdata import tape
-from exchange.services.marketdata.products import Products, ProductState
+from exchange.services.marketdata.products import MarketProducts, ProductState
 from exchange.services.runtime.folding.local_cache import LocalCache
 
 
@@ -27,7 +27,7 @@ def trade(number, dark=0):
 
 
 def test_few_trades_wait_and_a_checkpoint_has_them_all(db):
-    market, count = Products(ProductState(), tape.Tape(db)), tape.UNWRITTEN_MAX + 10
+    market, count = MarketProducts(ProductState(), tape.Tape(db)), tape.UNWRITTEN_MAX + 10
     for number in range(1, count + 1):
         market.tape.add([trade(number, dark=number == count)])
 
@@ -38,7 +38,7 @@ def test_few_trades_wait_and_a_checkpoint_has_them_all(db):
 
 
 def test_a_write_that_failed_in_a_query_prevents_the_next_checkpoint(db):
-    market = Products(ProductState(), tape.Tape(db))
+    market = MarketProducts(ProductState(), tape.Tape(db))
     market.tape.add([trade(1)])
     db.execute("PRAGMA query_only = ON")
     with pytest.raises(sqlite3.OperationalError):

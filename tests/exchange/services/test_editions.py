@@ -15,7 +15,7 @@ from exchange.services.runtime.definition import load_service
 from tests.binance_rig import ETH, crypto_venue
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.fix.test_gateway import trader
-from tests.ouch_rig import Ouch, enter, ouch_endpoint
+from tests.ouch_rig import OuchClient, enter, ouch_endpoint
 from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
 from tests.waiting import eventually
@@ -117,7 +117,7 @@ async def test_ouch_follows_the_edition_unless_it_is_set(tmp_path, day_events, f
         tmp_path, node={"ouch": OuchConfig("127.0.0.1:0", day_events=day_events)}, edition=None
     ) as v:
         for member, kind in (("alice", "A"), ("bob", first_kind)):
-            session = await Ouch.connect(await ouch_endpoint(v.admin), member)
+            session = await OuchClient.connect(await ouch_endpoint(v.admin), member)
             assert (await session.ask(enter("a")))[0] == kind
             session.close()
             await select(v, "0.4")

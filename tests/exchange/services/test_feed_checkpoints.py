@@ -46,7 +46,7 @@ async def test_itch_saves_its_state_if_it_is_stopped_while_sending(tmp_path, mon
     monkeypatch.setattr(local_cache, "CHECKPOINT_S", math.inf)
     async with venue(tmp_path, "itch") as v:
         await v.caught_up()
-        monkeypatch.setattr("exchange.services.itch.publisher._Line.send", send)
+        monkeypatch.setattr("exchange.services.itch.publisher._LineSender.send", send)
         placed = await v.client("alice").submit_order("ABC", "buy", 3, "100")
         await eventually(sending.is_set)
         await v.stop("itch")

@@ -18,7 +18,7 @@ from exchange.services.kafka.records import TOPICS
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.reporting.test_reports import ALICE, BOB
-from tests.ouch_rig import Ouch, enter, ouch_endpoint
+from tests.ouch_rig import OuchClient, enter, ouch_endpoint
 from tests.service_rig import venue
 from tests.waiting import eventually
 
@@ -194,13 +194,13 @@ async def test_fix_reports_that_are_sent_late(tmp_path, is_damaged):
 async def test_an_ouch_replay_repeats_the_former_symbol(tmp_path):
     node = {"ouch": OuchConfig("127.0.0.1:0", cancel_on_disconnect=False)}
     async with venue(tmp_path, node=node) as v:
-        first = await Ouch.connect(await ouch_endpoint(v.admin), "alice")
+        first = await OuchClient.connect(await ouch_endpoint(v.admin), "alice")
         v.cleanup.callback(first.close)
         start_of_day = await first.next()
         accepted = await first.ask(enter("a", "B", 100))
         await v.admin.rename_instrument("ABC", "NEW")
         records = await lose_terms(v)
-        refused = await Ouch.connect(
+        refused = await OuchClient.connect(
             await ouch_endpoint(v.admin), "alice", session=first.session, sequence=1
         )
         v.cleanup.callback(refused.close)
@@ -208,7 +208,7 @@ async def test_an_ouch_replay_repeats_the_former_symbol(tmp_path):
             await refused.take(2)
         await repair_terms(v, records)
         await v.restart_node()
-        again = await Ouch.connect(
+        again = await OuchClient.connect(
             await ouch_endpoint(v.admin), "alice", session=first.session, sequence=1
         )
         v.cleanup.callback(again.close)

@@ -25,13 +25,13 @@ from exchange.model.store.record_store import PutRecord, RecordChanged
 from exchange.model.wire.codec import encode_command, encode_entry, join_batches
 from exchange.native.topics import FOLD
 from exchange.services.audit import merkle
-from exchange.services.audit.blocks import Block
+from exchange.services.audit.blocks import AuditBlock
 from exchange.services.audit.heads import NotAuthentic
 from exchange.services.marketdata import products
 from exchange.services.marketdata.tape import SCHEMA, Tape
 from exchange.services.orders import fold as order_fold
-from exchange.services.orders.catalog import Catalog
-from exchange.services.orders.lost import Tail
+from exchange.services.orders.catalog import InstrumentCatalog
+from exchange.services.orders.lost import LostTail
 from exchange.services.orders.schema import ALIASES, NAMES, ORDERS, REVISIONS, RUNS, TABLES, TRADES
 from exchange.services.runtime.folding.local_cache import LocalCache
 from exchange.services.runtime.history.event_planes import to_planes, to_planes_plain
@@ -141,7 +141,7 @@ def stored_orders(batches, size):
     """All rows of an order store."""
     with sa.create_engine("sqlite://").begin() as db:
         TABLES.create_all(db)
-        catalog = Catalog()
+        catalog = InstrumentCatalog()
         for page in paged(batches, size):
             order_fold.write_page(db, 0, catalog, page)
         return {name: sorted(db.execute(one.select())) for name, one in TABLES.tables.items()}
@@ -191,10 +191,10 @@ def test_rewinding_the_order_store_leaves_what_the_kept_events_give(seed, part_b
         monkeypatch.setattr(order_fold, "BLOCK_WRITES_MAX", 1000)
         with sa.create_engine("sqlite://").begin() as db:
             TABLES.create_all(db)
-            catalog = Catalog()
+            catalog = InstrumentCatalog()
             for page in paged(written, 70):
                 order_fold.write_page(db, 0, catalog, page)
-            tail = Tail(db, 0, catalog, {0: kept.last_seq}, kept.ts_ns)
+            tail = LostTail(db, 0, catalog, {0: kept.last_seq}, kept.ts_ns)
             assert bool(tail.take_fills() + tail.take_orders()) == (written is batches)
             found.append(contents(db))
     assert found[0] == found[1]
@@ -204,7 +204,7 @@ def test_rewinding_the_order_store_leaves_what_the_kept_events_give(seed, part_b
 async def test_market_data_has_the_same_tape_and_tickers(seed, monkeypatch):
     def folded(batches):
         with closing(LocalCache("", SCHEMA)) as cache:
-            market, tickers = products.Products(products.ProductState(), Tape(cache.db)), []
+            market, tickers = products.MarketProducts(products.ProductState(), Tape(cache.db)), []
             for page in paged(batches, 30):
                 market.fold(page)
                 tickers.append(repr(sorted(market.tickers.items())))
@@ -218,12 +218,12 @@ async def test_market_data_has_the_same_tape_and_tickers(seed, monkeypatch):
 
 def test_audit_hashes_equal_those_of_hashlib():
     access = [AccessEvent(detail="x" * size) for size in range(300)]  # every kind of padding
-    block = Block.of(every_command(1) + busy_market(1)[:100], access, Directory())
+    block = AuditBlock.of(every_command(1) + busy_market(1)[:100], access, Directory())
     level = [hashlib.sha256(b"\0" + leaf).digest() for leaf in block.leaves()]
     assert block.leaf_hashes() == b"".join(level)
     pairs = zip(level[::2], level[1::2], strict=False)
     parents = b"".join(hashlib.sha256(b"\1" + left + right).digest() for left, right in pairs)
-    assert merkle.Frontier().extend(b"".join(level))[1] == (0, parents)
+    assert merkle.MerkleFrontier().extend(b"".join(level))[1] == (0, parents)
 
 
 @pytest.mark.parametrize("at", [0, 4, 7, 32, 40])
@@ -231,7 +231,7 @@ def test_a_damaged_audit_block_has_no_hashes(at):
     raw = bytearray(busy_market(1)[5].raw)
     raw[at] ^= 0x41
     with pytest.raises(NotAuthentic):
-        Block(bytes(32), [bytes(raw)], [], []).leaf_hashes()
+        AuditBlock(bytes(32), [bytes(raw)], [], []).leaf_hashes()
 
 
 def test_history_has_the_same_byte_planes():

@@ -8,12 +8,12 @@ from functools import partial
 
 import pytest
 
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from exchange.api.v1 import common_pb2 as api
 from exchange.client.shards.moved_symbols import newest_rows
 from exchange.model.enums import OrdStatus
 from exchange.model.reject import RejectReason
-from exchange.services.history.sql import Selection, database
+from exchange.services.history.sql import ViewFilter, database
 from exchange.services.runtime.history.files import LocalFiles
 from tests.e2e.cluster_rig import clustered
 from tests.exchange.services.test_sharded import ABC, XYZ, both, trader
@@ -60,7 +60,7 @@ async def agree(shard, symbol, *state, v, web, fix, first):
 
     def is_in_history():
         files = LocalFiles(shard.context("history").data_dir)
-        with database(files, LAST_ROW, Selection()) as db:
+        with database(files, LAST_ROW, ViewFilter()) as db:
             found = db.execute(LAST_ROW, [int(first)]).fetchone()
         return found == (status, Decimal(total), Decimal(done))
 

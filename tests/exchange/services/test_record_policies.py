@@ -18,9 +18,9 @@ from exchange.errors import OperatorFault
 from exchange.feeds.market.adjustments import adjustment_record
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record, read_record
 from exchange.model.store import namespaces
-from exchange.model.store.shards import Progress
+from exchange.model.store.shards import MirrorProgress
 from exchange.model.versions.rules_version import RULES_10
-from exchange.node.data.forking import Forking
+from exchange.node.data.forking import ForkDecision
 from exchange.node.market import host, pruner
 from exchange.node.market.active_rules import ActiveRules
 from exchange.services.surveillance.watch_lists import unreadable_row
@@ -30,7 +30,7 @@ from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.test_former_terms import before_and_after, trade
-from tests.ouch_rig import Ouch, ouch_endpoint
+from tests.ouch_rig import OuchClient, ouch_endpoint
 from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
 from tests.tidy_source import PACKAGES, sources
@@ -317,7 +317,7 @@ async def test_a_node_starts_and_trades_with_an_unreadable_fork(tmp_path, proble
 
 async def test_an_unreadable_fork_is_not_given_up_again(tmp_path, monkeypatch):
     async with venue(tmp_path) as v:
-        monkeypatch.setattr(host, "Forking", lambda halt_below, _: Forking(halt_below, 2))
+        monkeypatch.setattr(host, "ForkDecision", lambda halt_below, _: ForkDecision(halt_below, 2))
         await v.restart_node()
         good = await damage_the_fork(v)
 
@@ -345,7 +345,7 @@ async def test_an_ouch_session_ends_at_an_unreadable_fork(tmp_path):
     async with venue(tmp_path, node={"ouch": OuchConfig("127.0.0.1:0")}) as v:
 
         async def log_in(**position):
-            ouch = await Ouch.connect(await ouch_endpoint(v.admin), "alice", **position)
+            ouch = await OuchClient.connect(await ouch_endpoint(v.admin), "alice", **position)
             v.cleanup.callback(ouch.close)
             return ouch
 
@@ -372,7 +372,7 @@ async def test_the_mirror_outlasts_stray_records(tmp_path):
         assert "shard.taking-back 's2' is damaged" in await eventually(problem)
         await home.delete_record("shard.taking-back", "s2")
         records = v.shards["s1"].node.core.directory.records
-        await eventually(lambda: records.decoded("shard.copied", "s2", Progress).seq)
+        await eventually(lambda: records.decoded("shard.copied", "s2", MirrorProgress).seq)
         await v.admin.create_member("carol")
         assert "carol" in {
             x.name for x in await v.shards["s2"].operator(routed=False).list_members()

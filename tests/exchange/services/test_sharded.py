@@ -20,8 +20,8 @@ from exchange.client.calls import symbol_move
 from exchange.client.messages import AccountLimits
 from exchange.config.node_config import ChaosConfig
 from exchange.errors import OperatorFault
-from exchange.services.clearing.agent import Agent
-from exchange.services.runtime.cluster import cluster_link
+from exchange.services.clearing.agent import ClearingAgent
+from exchange.services.runtime.cluster import connections
 from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.clearing.rig import Desk, january, lines, open_desk, set_clock
 from tests.exchange.services.fix.rig import Trader
@@ -54,8 +54,8 @@ def far_from_midnight(path):
 
 
 async def take_down(v, name, service):
-    v.cleanup.enter_context(mock.patch.object(cluster_link, "DOWN_S", 0))
-    v.cleanup.enter_context(mock.patch.object(cluster_link, "HEARTBEAT_TIMEOUT_S", 60))
+    v.cleanup.enter_context(mock.patch.object(connections, "DOWN_S", 0))
+    v.cleanup.enter_context(mock.patch.object(connections, "HEARTBEAT_TIMEOUT_S", 60))
     await v.stop_shard(name)
     (shard,) = (shard for shard in v.context(service).shards if shard.name == name)
     await eventually(lambda: shard.is_down)
@@ -313,7 +313,7 @@ async def test_a_move_waits_for_the_holds_of_the_last_trade(tmp_path, before):
         await desk.configure(hold_unsettled=True)
         records = v.context("clearing").records
         await eventually(lambda: records.get("clearing.progress", "held_through"))
-        hold, mover = Agent._hold, symbol_move._Mover  # noqa: SLF001
+        hold, mover = ClearingAgent._hold, symbol_move._SymbolMover  # noqa: SLF001
         step = getattr(mover, before)
 
         async def hold_late(*arguments):
@@ -325,7 +325,7 @@ async def test_a_move_waits_for_the_holds_of_the_last_trade(tmp_path, before):
             await step(*arguments)
 
         with (
-            mock.patch.object(Agent, "_hold", hold_late),
+            mock.patch.object(ClearingAgent, "_hold", hold_late),
             mock.patch.object(mover, before, trade_first),
             pytest.raises(RefusedError, match="clearing must hold unsettled proceeds"),
         ):

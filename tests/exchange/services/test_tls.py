@@ -10,7 +10,7 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 import aiohttp
 import pytest
 
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from cli.local.ports import free_ports
 from cli.security import pki
 from exchange.client import AsyncClient, Tls

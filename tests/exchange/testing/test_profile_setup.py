@@ -12,12 +12,12 @@ import pytest
 from click.testing import CliRunner
 
 from cli.commands.local.up import up_command
-from exchange.backtest.instruments import Key, guess_terms
+from exchange.backtest.instruments import InstrumentKey, guess_terms
 from exchange.backtest.live.exchange_info import ExchangeInfo
-from exchange.services.web.binance.errors import Refusal
+from exchange.services.web.binance.errors import BinanceError
 from exchange.services.web.binance.profile import limits
-from exchange.services.web.binance.profile.settings import Limit
-from exchange.services.web.binance.profile.state import Profile
+from exchange.services.web.binance.profile.settings import RateLimitRule
+from exchange.services.web.binance.profile.state import BinanceProfile
 from exchange.testing.venue_setup import Setup
 
 STEPS = [
@@ -61,7 +61,7 @@ def written(folder, document, name="info.json"):
     ],
 )
 def test_a_name_is_split(name, assets):
-    terms = guess_terms(Key("", name))
+    terms = guess_terms(InstrumentKey("", name))
 
     assert [terms[x] for x in ("base_asset", "currency") if x in terms] == assets.split()
 
@@ -182,7 +182,7 @@ def test_a_real_venue_refuses_the_profile(tmp_path):
     gateway.ctx.directory.instruments.return_value = [SimpleNamespace(mic="XLCK")]
 
     assert (done.exit_code, "only for paper and test venues" in done.output) == (2, True)
-    assert (Profile.of(gateway), gateway.takes_no_retries) == (None, False)
+    assert (BinanceProfile.of(gateway), gateway.takes_no_retries) == (None, False)
     assert "only for paper and test venues" in gateway.ctx.log.error.call_args.args[0]
 
 
@@ -190,13 +190,15 @@ def test_limits_end_with_the_venues_clock_or_after_the_wait(monkeypatch):
     clock = SimpleNamespace(venue_s=6015, real_s=0)
     fake = SimpleNamespace(time_ns=lambda: clock.venue_s * 10**9, monotonic=lambda: clock.real_s)
     monkeypatch.setattr(limits, "time", fake)
-    address = limits.Address([Limit("REQUEST_WEIGHT", "MINUTE", 1, 1)], refuses=True, bans=True)
+    address = limits.AddressUsage(
+        [RateLimitRule("REQUEST_WEIGHT", "MINUTE", 1, 1)], refuses=True, bans=True
+    )
 
     def ask(count=1):
         for _ in range(count):
             try:
                 last = address.charge(1)
-            except Refusal as refusal:
+            except BinanceError as refusal:
                 last = refusal.status, int(refusal.headers["Retry-After"])
         return last
 

@@ -19,7 +19,7 @@ import pytest
 
 from exchange import testing
 from exchange.services.web.market.order_entry import OrderEntry
-from exchange.testing.faults import Faults
+from exchange.testing.faults import InjectedFaults
 from tests.backtest_rig import QUOTES, tardis
 from tests.waiting import TIMEOUT_S, eventually
 
@@ -60,7 +60,7 @@ assert not {"grpc", "aiohttp", "numpy", "msgspec"} & sys.modules.keys()"""
 
 def test_the_gateways_have_the_fault_hooks_only_in_a_test_venue():
     before = OrderEntry.send
-    with Faults().hooked():
+    with InjectedFaults().hooked():
         assert OrderEntry.send is not before
     assert OrderEntry.send is before
 

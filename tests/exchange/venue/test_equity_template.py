@@ -11,7 +11,7 @@ from exchange.client import AsyncClient
 from exchange.model.enums import Phase
 from exchange.schedule.document import TOML, write_document
 from exchange.schedule.generation import generate
-from exchange.testing.local_site import Site
+from exchange.testing.in_process_venue import InProcessVenue
 from exchange.venue.apply import plan, send
 from exchange.venue.document import TEMPLATES, read_venue
 
@@ -26,7 +26,7 @@ async def site(tmp_path):
     text = (TEMPLATES / "equity.toml").read_text()
     text = text.replace("# [[schedules]]\n# file", "[[schedules]]\nfile")
     (tmp_path / "venue.toml").write_text(text.replace("price = 25", "price = 68"))
-    site = Site(tmp_path)
+    site = InProcessVenue(tmp_path)
     try:
         await site.start_node(from_copy=False)
         await send(await plan(site.operator, read_venue(tmp_path / "venue.toml")))

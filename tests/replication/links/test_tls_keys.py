@@ -23,7 +23,7 @@ native = pytest.mark.skipif(bool(loop.why_unavailable()), reason="the native pat
 
 @pytest.fixture(scope="module")
 def pki(tmp_path_factory):
-    return Pki(tmp_path_factory.mktemp("pki"), None if loop.why_unavailable() else loop.Wires)
+    return Pki(tmp_path_factory.mktemp("pki"), None if loop.why_unavailable() else loop.WireFactory)
 
 
 @pytest.fixture(params=["accepts", "dials"])

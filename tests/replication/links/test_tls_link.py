@@ -19,7 +19,7 @@ from replication.links.frames import (
     DATA,
     HELLO,
     LINK_PROTOCOL,
-    Hello,
+    LinkHello,
     cluster_hash,
     pack_frame,
     pack_greeting,
@@ -152,7 +152,7 @@ def hello_frame(**more: Any) -> bytes:
         "purpose": "log",
         "boot": 5,
     }
-    return pack_greeting(HELLO, Hello(**{**told, **more}))
+    return pack_greeting(HELLO, LinkHello(**{**told, **more}))
 
 
 def test_a_certificate_of_another_name_is_refused(make: Make, pki: Pki) -> None:

@@ -7,13 +7,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from replication.background_io import Errands
+from replication.background_io import BackgroundIo
 from replication.protocol import effects as e
 from replication.protocol import log_stream
-from replication.protocol.log_stream import SnapshotFacts
+from replication.protocol.common_prefix import PrefixSearch
+from replication.protocol.log_stream import SnapshotDescriptor
+from replication.protocol.log_tail import LogTail
 from replication.protocol.messages import Append, Envelope, Probe, SnapshotOffer, Sync
-from replication.protocol.prefix import PrefixSearch
-from replication.protocol.tail import Tail
 from storage.errors import EntryNotFoundError
 from storage.memory import MemoryJournal
 from tests.replication.lab import Lab
@@ -78,7 +78,7 @@ def test_a_snapshot_is_sent_if_smaller_than_the_missing_entries(
     entries = lab.write(60)  # 13 or 14 bytes each
     assert 700 < sum(map(len, entries[:55])) < 3 * 400
     a = lab["a"]
-    facts = SnapshotFacts(55, a.journal.chain_digest(55), chunks, b"manifest")
+    facts = SnapshotDescriptor(55, a.journal.chain_digest(55), chunks, b"manifest")
     a.perform(a.replica.on_snapshot(lab.now, facts))
     lab.kill("b")
     lab.run(1_500)
@@ -91,7 +91,7 @@ def test_a_snapshot_is_sent_if_smaller_than_the_missing_entries(
 def test_the_bytes_of_many_entries_are_guessed_from_a_few() -> None:
     journal = MemoryJournal()
     journal.append([(index, bytes(100 + index % 3)) for index in range(1, 1_001)])
-    tail = Tail(journal)
+    tail = LogTail(journal)
     assert tail.estimate_bytes(1, 1_000) == pytest.approx(101_000, rel=0.02)
     assert tail.estimate_bytes(5, 5) == 102
     assert tail.estimate_bytes(6, 5) == 0
@@ -140,7 +140,7 @@ def test_a_snapshot_does_not_replace_a_committed_entry_that_differs() -> None:
     assert b.replica.committed_index == 10
     digest = b.journal.last_chain_digest
     body = SnapshotOffer(7, 60_000, b"another log", 3, b"manifest", 3, 10, digest)
-    hello = next(x.envelope for x in reversed(lab["a"].told) if isinstance(x, e.Send))
+    hello = next(x.envelope for x in reversed(lab["a"].told) if isinstance(x, e.SendMessage))
     link = lab.links[frozenset({"a", "b"})]
     b.perform(b.replica.on_message(lab.now, "a", link, msgspec.structs.replace(hello, body=body)))
     assert b.halted == "COMMITTED_ENTRIES_WOULD_BE_CUT"
@@ -174,7 +174,7 @@ def test_reading_entries_that_were_pruned_meanwhile_is_not_a_fault() -> None:
     node = lab["a"]
     told: list[list[e.Effect]] = []
     faults: list[BaseException] = []
-    errands = Errands(
+    errands = BackgroundIo(
         node.replica,
         node.journal,
         NoSnapshots(),
@@ -195,13 +195,13 @@ def test_a_stale_sync_truncates_nothing() -> None:
     lab.write(5)
     b = lab["b"]
     link = lab.links[frozenset({"a", "b"})]
-    sent = [x.envelope for x in lab["a"].told if isinstance(x, e.Send)]
+    sent = [x.envelope for x in lab["a"].told if isinstance(x, e.SendMessage)]
     frame = next(x for x in reversed(sent) if isinstance(x.body, Append))
     digest = b.journal.chain_digest(3)
     stale = Envelope(frame.cluster, 1, frame.epoch, "a", Sync(77, 3, digest, 3, digest))
     b.told.clear()
     b.perform(b.replica.on_message(lab.now, "a", link, stale))
-    assert not any(isinstance(x, e.Truncate) for x in b.told)
+    assert not any(isinstance(x, e.TruncateLog) for x in b.told)
     assert b.journal.last_index == 5
     lab.run(500)
     lab.write(1)
@@ -232,7 +232,7 @@ def test_a_follower_that_abandoned_its_sync_is_synced_again() -> None:
 
 def test_a_flush_report_from_before_a_truncation_is_ignored() -> None:
     journal = MemoryJournal()
-    tail = Tail(journal)
+    tail = LogTail(journal)
     tail.push(1, b"one")
     digest = tail.push(2, b"two")
     tail.cut(1)
@@ -246,7 +246,7 @@ def test_a_flush_report_from_before_a_truncation_is_ignored() -> None:
 
 
 def test_the_tail_refuses_a_gap() -> None:
-    tail = Tail(MemoryJournal())
+    tail = LogTail(MemoryJournal())
     with pytest.raises(ValueError, match="1 is next"):
         tail.push(2, b"two")
 
@@ -295,5 +295,7 @@ def test_an_ack_of_a_pruned_entry_is_no_difference(reconnects):
     entries += lab.write(1)
     lab.run(300)
 
-    assert "LOG_DIFFERS_dr" not in [one.name for one in lab["a"].told if isinstance(one, e.Alarm)]
+    assert "LOG_DIFFERS_dr" not in [
+        one.name for one in lab["a"].told if isinstance(one, e.SetAlarm)
+    ]
     assert lab["dr"].entries() == entries

@@ -8,11 +8,11 @@ from msgspec import structs
 
 from replication.identity import ClusterPlan, PeerPlan
 from replication.protocol import effects as e
-from replication.protocol.greeting import GENERATION_OLD, GIVEN_UP
+from replication.protocol.handshake import GENERATION_OLD, GIVEN_UP
 from replication.protocol.timing import MS
 from replication.register import RegisterValue
 from tests.replication.lab import Lab
-from tests.replication.protocol.test_leaderless import alarm_of, set_back
+from tests.replication.protocol.test_no_primary_alarm import alarm_of, set_back
 from tests.replication.protocol.test_promoted import leaders, promoted
 
 

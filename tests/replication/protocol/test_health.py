@@ -9,15 +9,15 @@ from msgspec.structs import replace
 
 from replication import flush_probe
 from replication.flush_probe import FlushProbe, FlushTimes
-from replication.protocol.effects import Alarm, Send
-from replication.protocol.health import Vitals
+from replication.protocol.effects import SendMessage, SetAlarm
+from replication.protocol.health import HealthReadings
 from replication.protocol.messages import Health
 from replication.protocol.timing import MS
 from tests.replication.lab import Lab
 from tests.replication.link_desk import Node, settings_of
 from tests.waiting import until
 
-QUICK, SLOW = Vitals(MS, MS), Vitals(400 * MS, 400 * MS)
+QUICK, SLOW = HealthReadings(MS, MS), HealthReadings(400 * MS, 400 * MS)
 FULL = QUICK._replace(is_full=True, has_room=False)
 REACHED, UNREACHED = QUICK._replace(hears_gateways=True), QUICK._replace(misses_gateways=True)
 
@@ -34,7 +34,7 @@ def live(lab, seconds, **vitals):
     [
         (FULL, SLOW, "b"),
         (SLOW, FULL, "a"),
-        (SLOW, Vitals(), "a"),
+        (SLOW, HealthReadings(), "a"),
         (FULL, QUICK._replace(has_room=False), "a"),
         (FULL._replace(hears_gateways=True), QUICK, "a"),
         (UNREACHED, REACHED, "b"),
@@ -67,7 +67,7 @@ def test_reports_go_only_to_a_release_that_knows_them(release, is_sent):
         state.me = replace(state.me, software=software)
     lab.link_all()
     live(lab.settle(), 1, b=QUICK)
-    sent = {type(one.envelope.body) for one in lab["b"].told if isinstance(one, Send)}
+    sent = {type(one.envelope.body) for one in lab["b"].told if isinstance(one, SendMessage)}
     assert (lab.primary().name, Health in sent) == ("a", is_sent)
 
 
@@ -148,4 +148,4 @@ def test_a_third_copy_leaves_and_joins_without_a_pause():
     lab.restart("c")
     lab.run(500)
     assert "c" in lab.register.in_sync
-    assert not [one for one in lab["a"].told if isinstance(one, Alarm) and "degrade" in one.text]
+    assert not [one for one in lab["a"].told if isinstance(one, SetAlarm) and "degrade" in one.text]

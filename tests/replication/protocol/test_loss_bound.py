@@ -6,7 +6,7 @@ from collections import deque
 
 import pytest
 
-from replication.protocol import remote_copy
+from replication.protocol import disaster_recovery
 from replication.protocol.timing import MS
 from tests.replication.lab import Lab
 
@@ -57,7 +57,7 @@ def test_divergent_entries_on_dr_do_not_lower_the_loss_bound() -> None:
 
 def test_a_long_lag_is_reported_in_full(monkeypatch: pytest.MonkeyPatch) -> None:
     """Regression: lag was capped at the span of 4,096 commits, about 100 s under load."""
-    monkeypatch.setattr(remote_copy, "SAMPLES_MAX", 100)
+    monkeypatch.setattr(disaster_recovery, "SAMPLES_MAX", 100)
     lab = Lab("a", dr=("d",)).settle()
     a = lab["a"]
     lab["d"].disk_stuck = True

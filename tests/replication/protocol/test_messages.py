@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 
 from replication.links.port import FRAME_BYTES_MAX
 from replication.protocol import messages as m
-from replication.protocol.register_change import RegisterChange
-from replication.protocol.timing import Timing
+from replication.protocol.register_change import RegisterProposer
+from replication.protocol.timing import ReplicationTiming
 from replication.register import RegisterValue
 from storage.tail_doubt import TailDoubt
 
@@ -71,7 +71,7 @@ def test_a_frame_above_the_bound_is_refused() -> None:
 
 def test_a_change_of_unknown_outcome_is_retried_until_the_register_shows_it() -> None:
     """Rule 2."""
-    change = RegisterChange()
+    change = RegisterProposer()
     old = RegisterValue("c1", version=4)
     first = change.propose(old, 0, "shrink", in_sync={"a": 1})
     assert (first.expected_version, first.new.version) == (4, 5)
@@ -88,7 +88,7 @@ def test_a_change_of_unknown_outcome_is_retried_until_the_register_shows_it() ->
 
 
 def test_a_change_that_another_one_overtook_has_lost() -> None:
-    change = RegisterChange()
+    change = RegisterProposer()
     asked = change.propose(RegisterValue("c1", version=4), 0, "shrink", in_sync={"a": 1})
     settled = change.settle(RegisterValue("c1", version=5, primary="b"))
     assert settled is not None
@@ -104,4 +104,4 @@ def test_a_change_that_another_one_overtook_has_lost() -> None:
 )
 def test_times_that_contradict_each_other_are_refused(times: dict[str, int], why: str) -> None:
     with pytest.raises(ValueError, match=why):
-        Timing(**times)
+        ReplicationTiming(**times)

@@ -20,7 +20,10 @@ def test_a_planned_switch_loses_nothing_and_keeps_two_copies() -> None:
     entries = lab.write(5)
     began = lab.now
     lab.ask("a", "transfer", "b")
-    assert [told.on for told in lab["a"].told if isinstance(told, e.Hold)] == [True, False]
+    assert [told.on for told in lab["a"].told if isinstance(told, e.HoldSequencing)] == [
+        True,
+        False,
+    ]
     assert lab.now == began, "nothing waits for a tick"
     assert lab.primary().name == "b"
     assert lab.register.in_sync == {"a": 1, "b": 2}
@@ -308,7 +311,7 @@ def test_a_mode_is_set_by_the_register() -> None:
     lab.run(50)
     assert lab.register.on_single_copy == "pause"
     assert [answer.ok for answer in lab["a"].answers()] == [True, False]
-    changes = [x for x in lab["a"].told if isinstance(x, e.Membership)]
+    changes = [x for x in lab["a"].told if isinstance(x, e.MembershipChanged)]
     assert changes[-1].what == "operator: set_mode pause"
 
 

@@ -8,7 +8,7 @@ from replication.identity import ClusterPlan
 from replication.protocol import effects as e
 from replication.register import RegisterValue
 from tests.replication.lab import Lab
-from tests.replication.protocol.test_leaderless import alarm_of
+from tests.replication.protocol.test_no_primary_alarm import alarm_of
 
 
 def promoted() -> Lab:
@@ -167,7 +167,7 @@ def test_a_promoted_node_refuses_a_planned_switch_at_once() -> None:
     (answer,) = d.answers()
     assert not answer.ok
     assert "fail back first" in answer.text
-    assert not any(isinstance(one, e.Hold) for one in d.told)
+    assert not any(isinstance(one, e.HoldSequencing) for one in d.told)
 
 
 def test_promotion_is_refused_until_a_snapshot_install_finishes() -> None:

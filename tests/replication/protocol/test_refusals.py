@@ -25,7 +25,7 @@ def hello_from(node: Node, **fields: object) -> Envelope:
     said = [
         effect.envelope
         for effect in node.told
-        if isinstance(effect, e.Send) and isinstance(effect.envelope.body, Hello)
+        if isinstance(effect, e.SendMessage) and isinstance(effect.envelope.body, Hello)
     ][-1]
     outer = {name: value for name, value in fields.items() if name in Envelope.__struct_fields__}
     inner = {name: value for name, value in fields.items() if name not in outer}
@@ -104,7 +104,9 @@ def test_a_lower_epoch_is_refused() -> None:
     b.told.clear()
     b.perform(b.replica.on_message(lab.now, "a", link, hello_from(lab["a"])))
     b.perform(b.replica.on_message(lab.now, "a", link, beat_as_primary(lab, "a", 1)))
-    refused = [x for x in b.told if isinstance(x, e.Send) and "STALE_EPOCH" in str(x.envelope)]
+    refused = [
+        x for x in b.told if isinstance(x, e.SendMessage) and "STALE_EPOCH" in str(x.envelope)
+    ]
     assert refused
     assert b.replica.role.role == "primary"
 
@@ -174,7 +176,7 @@ def test_a_follower_with_a_different_digest_halts_and_reports_the_range() -> Non
         applied(lab["a"], index, right)
         applied(lab["b"], index, right if index < 15 else wrong)
         lab.deliver()
-    (halt,) = [x for x in lab["b"].told if isinstance(x, e.Halt)]
+    (halt,) = [x for x in lab["b"].told if isinstance(x, e.HaltNode)]
     assert halt.code == "STATE_DIFFERS"
     assert "after entry 20" in halt.text
     assert "were at 10" in halt.text

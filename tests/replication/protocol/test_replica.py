@@ -110,7 +110,7 @@ def test_a_deposed_primary_quarantines_its_tail_and_joins_again() -> None:
     assert lab["a"].entries() == lab["b"].entries()
     assert b"never committed 1" not in lab["a"].entries()
     assert lab.register.in_sync == {"a": 1, "b": 2}
-    cuts = [effect for effect in lab["a"].told if isinstance(effect, e.Truncate)]
+    cuts = [effect for effect in lab["a"].told if isinstance(effect, e.TruncateLog)]
     assert [cut.first_removed for cut in cuts] == [4]
 
 
@@ -189,7 +189,7 @@ def test_a_primary_keeps_the_lead_while_nobody_has_a_register() -> None:
     lab["b"].flush()
     lab["a"].told.clear()
     lab.run(2_000)
-    offers = [x for x in lab["a"].told if isinstance(x, e.Send)]
+    offers = [x for x in lab["a"].told if isinstance(x, e.SendMessage)]
     offers = [x for x in offers if isinstance(x.envelope.body, TransferOffer)]
     assert 7 <= len(offers) <= 8  # four a second, however long there was nobody to ask
     lab.register_up = True

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from pysyncobj.journal import FileJournal
 
 from replication.raft import journal as raft_journal
-from replication.raft.file import DiskFile
+from replication.raft.file import MirroredDiskFile
 from replication.raft.journal import ON_PROBATION, JournalRefused, RaftHalted, RaftJournal
 from tests.effort import often
 from tests.replication.raft_cluster import Disk, MirroredDisk
@@ -34,7 +34,7 @@ def entries(journal: RaftJournal) -> list[tuple[bytes, int, int]]:
 
 def test_synced_state_survives_reopening(tmp_path: Path) -> None:
     path = tmp_path / "register.log"
-    journal = RaftJournal(DiskFile(path), cluster=CLUSTER, node="n1")
+    journal = RaftJournal(MirroredDiskFile(path), cluster=CLUSTER, node="n1")
     journal.add(b"\1", 1, 0)
     journal.setCurrentTerm(7, "n2")
     journal.add(b"\0x", 2, 7)
@@ -44,7 +44,7 @@ def test_synced_state_survives_reopening(tmp_path: Path) -> None:
     journal.add(b"\0not synced", 3, 7)
     store_id = journal.store_id
     journal._destroy()
-    again = RaftJournal(DiskFile(path), cluster=CLUSTER, node="n1")
+    again = RaftJournal(MirroredDiskFile(path), cluster=CLUSTER, node="n1")
     assert entries(again) == [(b"\1", 1, 0), (b"\0x", 2, 7)]
     assert (again.getCurrentTerm(), again.getVotedForNodeId()) == (7, "n2")
     assert (again.store_id, again.store_of("n2"), again.is_on_probation) == (store_id, 5, True)
@@ -161,7 +161,7 @@ def test_a_disk_that_fails_stops_the_voter_for_good() -> None:
 
 
 def test_a_full_disk_stops_the_voter(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    journal = RaftJournal(DiskFile(tmp_path / "register.log"), cluster=CLUSTER, node="n1")
+    journal = RaftJournal(MirroredDiskFile(tmp_path / "register.log"), cluster=CLUSTER, node="n1")
     journal.add(b"\1", 1, 0)
 
     def full(fd: int, data: object) -> int:
@@ -172,7 +172,7 @@ def test_a_full_disk_stops_the_voter(tmp_path: Path, monkeypatch: pytest.MonkeyP
         with pytest.raises(RaftHalted, match="No space left"):
             journal.sync()
     journal._destroy()
-    again = RaftJournal(DiskFile(tmp_path / "register.log"), cluster=CLUSTER, node="n1")
+    again = RaftJournal(MirroredDiskFile(tmp_path / "register.log"), cluster=CLUSTER, node="n1")
     assert entries(again) == []
     again._destroy()
 
@@ -231,7 +231,7 @@ def test_e4_a_crash_in_a_rewrite_loses_nothing(
 
     monkeypatch.setattr(raft_journal, "REWRITE_BYTES_MIN", 1000)
     path = tmp_path / "ours"
-    ours = RaftJournal(DiskFile(path), cluster=CLUSTER, node="n1")
+    ours = RaftJournal(MirroredDiskFile(path), cluster=CLUSTER, node="n1")
     for index in range(1, 201):
         ours.add(b"\0order", index, 1)
     ours.sync()
@@ -243,7 +243,7 @@ def test_e4_a_crash_in_a_rewrite_loses_nothing(
     with pytest.raises(SystemExit):
         grow(ours)
     monkeypatch.undo()
-    again = RaftJournal(DiskFile(path), cluster=CLUSTER, node="n1")
+    again = RaftJournal(MirroredDiskFile(path), cluster=CLUSTER, node="n1")
     assert len(again) == 200
     again._destroy()
 

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from replication.raft.journal import LEVEL, RaftJournal
-from replication.raft.messages import Append
+from replication.raft.messages import AppendEntries
 from replication.raft.records import repaired
 from replication.raft.transport import RaftTransport
 from tests.replication.register_search import search
@@ -22,7 +22,7 @@ Patch = Callable[[pytest.MonkeyPatch], None]
 def cut_without_conflict(patch: pytest.MonkeyPatch) -> None:
     """Hand every message on as it came: pysyncobj cuts what follows, matching or not."""
 
-    def as_it_came(self: RaftTransport, message: Append) -> dict[str, Any]:
+    def as_it_came(self: RaftTransport, message: AppendEntries) -> dict[str, Any]:
         self._journal.applied_index = 0  # nor does the journal stop it
         last = message.prev_index + len(message.entries)
         return self._append_dictionary(

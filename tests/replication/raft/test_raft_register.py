@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from replication.raft import journal as raft_journal
-from replication.raft.file import DiskFile
+from replication.raft.file import MirroredDiskFile
 from replication.raft.journal import JournalRefused, RaftJournal, check_journal
 from replication.raft.register import RaftRegister
 from replication.register import (
@@ -326,7 +326,7 @@ def test_a_running_voter_rewrites_its_damaged_journal(
 
 
 def test_a_journal_of_another_generation_does_not_start(tmp_path: Path, make: Make) -> None:
-    RaftJournal(DiskFile(tmp_path / "n1.log"), cluster=bytes(16), node="n1")._destroy()
+    RaftJournal(MirroredDiskFile(tmp_path / "n1.log"), cluster=bytes(16), node="n1")._destroy()
     trio = make()
     with pytest.raises(JournalRefused, match="another cluster or generation"):
         trio.start("n1")

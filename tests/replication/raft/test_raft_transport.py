@@ -12,12 +12,12 @@ from replication.raft.journal import ON_PROBATION, RaftHalted, RaftJournal
 from replication.raft.messages import (
     RAFT_PROTOCOL,
     AnyMessage,
-    Append,
-    Greeting,
-    Progress,
+    AppendEntries,
+    AppendEntriesReply,
     RequestVote,
-    Submit,
+    SubmitCommand,
     Vote,
+    VoterGreeting,
     WireEntry,
     pack_message,
     unpack_message,
@@ -53,7 +53,7 @@ class Bench:
         )
         for peer in voters.replace("b", "") if greeted is None else greeted:
             self.core.on_up(peer)
-            self.hear(peer, Greeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 0, 0, tuple(voters)))
+            self.hear(peer, VoterGreeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 0, 0, tuple(voters)))
         self.sent.clear()
 
     def _send(self, peer: str, frame: bytes) -> bool:
@@ -81,7 +81,7 @@ class Bench:
             WireEntry(one, b"\0a%d.%d" % (prev[0] + number, one))
             for number, one in enumerate(terms, start=1)
         )
-        return self.hear(peer, Append(OWN_BOOT, term, commit, *prev, entries))
+        return self.hear(peer, AppendEntries(OWN_BOOT, term, commit, *prev, entries))
 
     def terms(self) -> list[int]:
         """Terms of the entries from index 2 on."""
@@ -106,8 +106,8 @@ def bench(clock: Clock) -> Bench:
     return Bench(clock)
 
 
-def answer(index: int, term: int, *, is_matched: bool = True) -> list[Progress]:
-    return [Progress(PEER_BOOT, term, index, not is_matched, is_matched)]
+def answer(index: int, term: int, *, is_matched: bool = True) -> list[AppendEntriesReply]:
+    return [AppendEntriesReply(PEER_BOOT, term, index, not is_matched, is_matched)]
 
 
 def test_entries_are_stored_and_acknowledged(bench: Bench) -> None:
@@ -220,26 +220,26 @@ def test_answers_of_old_terms_and_processes_do_not_count(bench: Bench) -> None:
     bench.tick()
     last = bench.journal.last_index
     for stale in (
-        Progress(OWN_BOOT, term - 1, last + 1, is_reset=False, is_matched=True),
-        Progress(OWN_BOOT + 1, term, last + 1, is_reset=False, is_matched=True),
-        Progress(OWN_BOOT, term, last + 2, is_reset=False, is_matched=True),
+        AppendEntriesReply(OWN_BOOT, term - 1, last + 1, is_reset=False, is_matched=True),
+        AppendEntriesReply(OWN_BOOT + 1, term, last + 1, is_reset=False, is_matched=True),
+        AppendEntriesReply(OWN_BOOT, term, last + 2, is_reset=False, is_matched=True),
     ):
         bench.hear("a", stale)
         bench.tick()
         assert bench.applied == []
-    bench.hear("a", Progress(OWN_BOOT, term, last + 1, is_reset=False, is_matched=True))
+    bench.hear("a", AppendEntriesReply(OWN_BOOT, term, last + 1, is_reset=False, is_matched=True))
     bench.tick()
     assert bench.applied == [b"b-1"]
 
 
 def test_a_command_with_a_false_origin_or_kind_is_refused(bench: Bench) -> None:
     term = led(bench)
-    bench.hear("a", Submit(OWN_BOOT, b"\0c-1"))
-    bench.hear("a", Submit(OWN_BOOT, b"\2pickled"))
+    bench.hear("a", SubmitCommand(OWN_BOOT, b"\0c-1"))
+    bench.hear("a", SubmitCommand(OWN_BOOT, b"\2pickled"))
     bench.tick()
     assert bench.journal.last_index == 2  # its own first entry
     assert "submitted a malformed command" in bench.core.problems[0]
-    bench.hear("a", Submit(OWN_BOOT, b"\0a-1"))
+    bench.hear("a", SubmitCommand(OWN_BOOT, b"\0a-1"))
     bench.tick()
     assert bench.journal[-1] == (b"\0a-1", 3, term)
 
@@ -255,7 +255,7 @@ def test_a_command_with_a_false_origin_or_kind_is_refused(bench: Bench) -> None:
     ],
 )
 def test_invalid_entries_are_refused(bench: Bench, entries: tuple[WireEntry, ...]) -> None:
-    assert bench.hear("a", Append(OWN_BOOT, 2, 1, 1, 0, entries)) == []
+    assert bench.hear("a", AppendEntries(OWN_BOOT, 2, 1, 1, 0, entries)) == []
     assert bench.terms() == []
     assert "a appends" in bench.core.problems[0]
 
@@ -268,7 +268,7 @@ def test_messages_before_the_greeting_are_ignored(bench: Bench) -> None:
 
 def test_a_greeting_of_another_protocol_is_refused(bench: Bench) -> None:
     bench.core.on_down("a")
-    bench.hear("a", Greeting(RAFT_PROTOCOL + 1, PEER_BOOT, 1, 0, 0, 0, ("a", "b", "c")))
+    bench.hear("a", VoterGreeting(RAFT_PROTOCOL + 1, PEER_BOOT, 1, 0, 0, 0, ("a", "b", "c")))
     assert bench.append(1, (1, 0), [1]) == []
     assert "register protocol" in bench.core.problems[0]
 
@@ -276,7 +276,7 @@ def test_a_greeting_of_another_protocol_is_refused(bench: Bench) -> None:
 def test_a_new_journal_is_admitted_only_once_it_announces_probation(bench: Bench) -> None:
     """Otherwise a crash before probation is durable would let it vote undetected."""
     bench.core.on_down("a")
-    new = Greeting(RAFT_PROTOCOL, PEER_BOOT, 2, 0, 0, 0, ("a", "b", "c"))
+    new = VoterGreeting(RAFT_PROTOCOL, PEER_BOOT, 2, 0, 0, 0, ("a", "b", "c"))
     bench.hear("a", new)
     assert bench.append(1, (1, 0), [1]) == []
     assert bench.journal.store_of("a") == 1
@@ -289,9 +289,9 @@ def test_a_voter_on_probation_waits_for_the_terms_of_both_peers(clock: Clock) ->
     """It may have voted for c in term 9, and must not form a majority with a in term 8."""
     bench = Bench(clock, greeted="")
     voters = ("a", "b", "c")
-    bench.hear("a", Greeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 77, 8, voters))
+    bench.hear("a", VoterGreeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 77, 8, voters))
     assert bench.append(8, (1, 0), [8], commit=2) == []
-    bench.hear("c", Greeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 77, 9, voters))
+    bench.hear("c", VoterGreeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 77, 9, voters))
     assert bench.append(8, (1, 0), [8], commit=2) == []
     assert bench.terms() == []
     assert bench.append(9, (1, 0), [8, 9], peer="c") == answer(4, 9)
@@ -300,8 +300,8 @@ def test_a_voter_on_probation_waits_for_the_terms_of_both_peers(clock: Clock) ->
 def test_a_voter_on_probation_acknowledges_but_neither_votes_nor_stands(bench: Bench) -> None:
     bench.core.on_down("a")
     voters = ("a", "b", "c")
-    again = bench.hear("a", Greeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 77, 3, voters))
-    assert again == [Greeting(RAFT_PROTOCOL, OWN_BOOT, 5, ON_PROBATION, 1, 0, voters, 1)]
+    again = bench.hear("a", VoterGreeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 77, 3, voters))
+    assert again == [VoterGreeting(RAFT_PROTOCOL, OWN_BOOT, 5, ON_PROBATION, 1, 0, voters, 1)]
     assert bench.hear("a", RequestVote(OWN_BOOT, 4, 9, 3)) == []
     for _ in range(10):
         assert not any(isinstance(said, RequestVote) for said in bench.tick(0.3))
@@ -321,11 +321,11 @@ def test_a_restored_journal_puts_the_voter_on_probation(
     """Its journal is an old copy: it may have promised and acknowledged what is not in it."""
     bench.append(3, (1, 0), [1, 1, 1])
     voters = ("a", "b", "c")
-    bench.hear("a", Greeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 5, 4, voters, 4, 3, 4))
+    bench.hear("a", VoterGreeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 5, 4, voters, 4, 3, 4))
     assert bench.core.problems == []
     bench.core.on_up("a")
-    told = bench.hear("a", Greeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 5, 4, voters, 4, *seen))
-    assert [said.standing for said in told if isinstance(said, Greeting)] == [ON_PROBATION]
+    told = bench.hear("a", VoterGreeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 5, 4, voters, 4, *seen))
+    assert [said.standing for said in told if isinstance(said, VoterGreeting)] == [ON_PROBATION]
     assert bench.hear("a", RequestVote(OWN_BOOT, 9, 9, 4)) == []
 
 
@@ -334,7 +334,7 @@ def test_a_peer_with_a_rolled_back_journal_is_ignored(bench: Bench, clock: Clock
     bench.append(3, (1, 0), [1, 1, 1])
     bench = Bench(clock, bench.disk, greeted="")  # it remembers that over a restart
     voters = ("a", "b", "c")
-    less = Greeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 5, 3, voters, 3)
+    less = VoterGreeting(RAFT_PROTOCOL, PEER_BOOT, 1, 0, 5, 3, voters, 3)
     bench.hear("a", less)
     assert bench.append(3, (4, 1), [3]) == []
     bench.hear("a", msgspec.structs.replace(less, standing=ON_PROBATION))

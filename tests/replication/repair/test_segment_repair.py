@@ -8,7 +8,7 @@ from functools import partial
 import pytest
 
 from replication.repair.copies import answer
-from replication.repair.segments import WholeLog, repair_segment
+from replication.repair.segments import JournalWithArchive, repair_segment
 from storage.archive import archive_log, archived, scan_all
 from storage.data_directory import DataDirectory
 from storage.encryption.master_key import master_key
@@ -38,7 +38,7 @@ def test_each_entry_comes_from_whoever_has_it(tmp_path, is_encrypted):
             node("early", (21, 36), (1,)),
             node("late", (16,), (0,)),
         )
-        peers = [partial(answer, WholeLog(data), None) for data in others]
+        peers = [partial(answer, JournalWithArchive(data), None) for data in others]
         older, newer = (path for _, _, path in archived(own.archive_path))
         assert not repair_segment(own, newer, peers[:2])
         assert repair_segment(own, newer, peers)

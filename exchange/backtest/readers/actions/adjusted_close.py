@@ -7,8 +7,8 @@ from collections.abc import Sequence
 import numpy as np
 
 from exchange.backtest.events.blocks import Column
-from exchange.backtest.readers.actions.series import Series, decimals_of
-from exchange.backtest.readers.conventions import Findings
+from exchange.backtest.readers.actions.series import BarSeries, decimals_of
+from exchange.backtest.readers.conventions import ReaderNotes
 
 _FLOAT_NOISE = 6e-6
 """The relative error of a number that went through 32-bit floats, or has six digits."""
@@ -23,7 +23,7 @@ class AdjustedClose:
         steps: for each bar, the logarithm of the ratio's change; 0 unless it exceeds the rounding.
     """
 
-    def __init__(self, series: Series, sources: Sequence[Findings]) -> None:
+    def __init__(self, series: BarSeries, sources: Sequence[ReaderNotes]) -> None:
         count = len(series.starts)
         ratios, errors, owners = np.full(count, np.nan), np.zeros(count), np.zeros(count, int)
         for number, one in enumerate(sources):

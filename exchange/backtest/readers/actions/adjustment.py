@@ -12,11 +12,11 @@ from exchange.backtest.events import blocks as b
 from exchange.backtest.events.blocks import Block, Column
 from exchange.backtest.readers.actions.adjusted_close import AdjustedClose
 from exchange.backtest.readers.actions.dividends import Dividends
-from exchange.backtest.readers.actions.series import SAME_ACTION_NS, Series, later_product
+from exchange.backtest.readers.actions.series import SAME_ACTION_NS, BarSeries, later_product
 from exchange.backtest.readers.actions.splits import Splits
 from exchange.backtest.readers.bars.prices import rounded
 from exchange.backtest.readers.cells import AMOUNT_MAX
-from exchange.backtest.readers.conventions import Findings, counted
+from exchange.backtest.readers.conventions import ReaderNotes, counted
 from exchange.model.units import PRICE_MAX
 from exchange.schedule.moments import show_moment
 
@@ -27,7 +27,7 @@ _RANKS = {"events": 0, "bars": 1, "actions": 2, "rows": 3}
 _CLOSING = (m.HIGH, m.LOW, m.CLOSE)
 
 
-class Adjustment:
+class ActionAdjuster:
     """Adjusts one instrument's recorded data for its splits and dividends.
 
     A `way` is a value of the option `dividends`.
@@ -36,8 +36,8 @@ class Adjustment:
         notes: what was assumed about them, and the warnings.
     """
 
-    def __init__(self, symbol: str, sources: Sequence[Findings]) -> None:
-        self.notes = Findings(symbol)
+    def __init__(self, symbol: str, sources: Sequence[ReaderNotes]) -> None:
+        self.notes = ReaderNotes(symbol)
         self._sources = sorted(sources, key=lambda one: _RANKS[one.origin])
         self._payments = b.blank(0)
         self._is_implied = False
@@ -49,7 +49,7 @@ class Adjustment:
     def judge_bars(self, blocks: Iterable[Block], adjusted: str, contract: m.Contract) -> None:
         """Compare the actions with the prices of a recording that has only bars."""
         shift_ns = next((x.day_shift_ns for x in self._sources if x.origin == "bars"), 0)
-        series = Series(blocks, shift_ns)
+        series = BarSeries(blocks, shift_ns)
         if (count := len(series.starts)) <= 1:
             return
         close = AdjustedClose(series, self._sources)

@@ -8,9 +8,14 @@ from math import exp, inf, log
 import numpy as np
 
 from exchange.backtest.readers.actions.adjusted_close import AdjustedClose, rising
-from exchange.backtest.readers.actions.series import Placed, Series, decimals_of, later_product
+from exchange.backtest.readers.actions.series import (
+    ActionAtBar,
+    BarSeries,
+    decimals_of,
+    later_product,
+)
 from exchange.backtest.readers.actions.splits import Splits
-from exchange.backtest.readers.conventions import Findings, counted, option
+from exchange.backtest.readers.conventions import ReaderNotes, counted, option
 from exchange.model.units import DAY_NS
 
 _DECISIVE = 5.0
@@ -32,17 +37,17 @@ class Dividends:
 
     def __init__(
         self,
-        series: Series,
-        sources: Sequence[Findings],
+        series: BarSeries,
+        sources: Sequence[ReaderNotes],
         judged: tuple[AdjustedClose, Splits],
         adjusted: str,
-        notes: Findings,
+        notes: ReaderNotes,
     ) -> None:
         self._series, self._sources, self._adjusted, self._notes = series, sources, adjusted, notes
         self._close, self._splits = judged
         self._shares = self._shares_after(self._splits.applied)
         self.closes, self._opens = series.closes / self._shares, series.opens / self._shares
-        self.due: list[Placed] = []
+        self.due: list[ActionAtBar] = []
         listed = self._listed()
         certain = [one for one in listed if one.findings.origin == "events"]
         doubtful = [one for one in listed if one.findings.origin != "events"]
@@ -58,14 +63,14 @@ class Dividends:
         if doubtful and self._close.steps.any():
             self._reconcile()
 
-    def _shares_after(self, splits: Sequence[Placed]) -> np.ndarray:
+    def _shares_after(self, splits: Sequence[ActionAtBar]) -> np.ndarray:
         return later_product(
             len(self._series.starts), [x.at for x in splits], [x.value for x in splits]
         )
 
-    def _listed(self) -> list[Placed]:
+    def _listed(self) -> list[ActionAtBar]:
         """A dividend that several sources list counts as the first has it."""
-        found: list[Placed] = []
+        found: list[ActionAtBar] = []
         for source in self._sources:
             own = list(self._series.placed(source, source.dividends))
             if source.origin == "actions":
@@ -75,7 +80,7 @@ class Dividends:
             found += [x for x in own if not any(self._series.is_near(x.at, y.at) for y in found)]
         return found
 
-    def _per_last_share(self, own: list[Placed]) -> list[Placed]:
+    def _per_last_share(self, own: list[ActionAtBar]) -> list[ActionAtBar]:
         """A file of its own has them as they were paid, or adjusted for splits as Yahoo does."""
         shares = self._shares_after([*self._splits.applied, *self._splits.contained])
         if not own or shares[own[0].at] == 1:
@@ -97,7 +102,7 @@ class Dividends:
             self._notes.warnings.append(f"{sentence}; {fix}")
         return own if is_adjusted else paid
 
-    def _are_contained(self, listed: list[Placed]) -> bool:
+    def _are_contained(self, listed: list[ActionAtBar]) -> bool:
         """Yfinance lists dividends beside prices that it has adjusted for them."""
         if self._adjusted or self._splits.applied or self._close.steps.any():
             return False
@@ -126,9 +131,9 @@ class Dividends:
             )
         return is_yfinance or is_computed
 
-    def _plausible(self, listed: list[Placed]) -> list[Placed]:
+    def _plausible(self, listed: list[ActionAtBar]) -> list[ActionAtBar]:
         """Some sources have amounts in another unit than the prices."""
-        kept, wrong = list[Placed](), list[Placed]()
+        kept, wrong = list[ActionAtBar](), list[ActionAtBar]()
         for one in listed:
             before = self.closes[one.at - 1]
             drop = before - min(self._opens[one.at], self.closes[one.at : one.at + 2].min())
@@ -142,7 +147,7 @@ class Dividends:
             )
         return [one for one in kept if one.value < self.closes[one.at - 1]]
 
-    def _implied(self, listed: list[Placed]) -> list[Placed]:
+    def _implied(self, listed: list[ActionAtBar]) -> list[ActionAtBar]:
         """From the adjusted close, for the bars of files whose time no list covers."""
         steps, starts = self._splits.steps.copy(), self._series.starts
         times = starts[[one.at for one in listed]]
@@ -158,11 +163,11 @@ class Dividends:
                 "close, as no dividend makes it; check it, or pass --column adj_close=none"
             )
         return [
-            Placed(at, self.closes[at - 1] * (1 - exp(-found[at])), self._notes)
+            ActionAtBar(at, self.closes[at - 1] * (1 - exp(-found[at])), self._notes)
             for at in np.flatnonzero(found).tolist()
         ]
 
-    def _added(self, some: Sequence[Placed]) -> float:
+    def _added(self, some: Sequence[ActionAtBar]) -> float:
         """The logarithm of what they add to the return, where there is an adjusted close."""
         shares = [x.value / self.closes[x.at - 1] for x in some if self._close.is_known[x.at]]
         return -sum(log(1 - x) for x in shares) if max(shares, default=0) < 1 else inf

@@ -11,10 +11,10 @@ import pyarrow.compute as pc
 
 from exchange.backtest.events.blocks import Column
 from exchange.backtest.readers.bars.columns import PRICES
-from exchange.backtest.readers.bars.numbers import Numbers, matches, read_numbers
+from exchange.backtest.readers.bars.numbers import NumberColumn, matches, read_numbers
 from exchange.backtest.readers.bars.times import NONE, read_times
-from exchange.backtest.readers.cells import Cells
-from exchange.backtest.readers.conventions import Action, Conventions, Findings
+from exchange.backtest.readers.cells import TableChunk
+from exchange.backtest.readers.conventions import BarFileOptions, ListedAction, ReaderNotes
 from exchange.model.units import DAY_NS
 
 OWN_ROW = r"(?i)^\s*\$?(\d[\d.,:/ ]*?)\s*(dividend|stock splits?|split|capital gains?)\s*$"
@@ -24,7 +24,7 @@ _NO_RATIO = {"", "nan", "null", "none", "n/a", "na", "-"}
 _ROWS_MIN = 10
 
 
-class Listed(NamedTuple):
+class ActionColumns(NamedTuple):
     """The split and dividend columns of a market data table.
 
     For each row it has the split's ratio and the dividend, or 0, and whether the row has only
@@ -35,7 +35,7 @@ class Listed(NamedTuple):
     dividends: Column
     is_own_row: Column
 
-    def note_own_rows(self, rows: Column, local: Column, findings: Findings) -> None:
+    def note_own_rows(self, rows: Column, local: Column, findings: ReaderNotes) -> None:
         """Add the actions of those rows that are no bars. `local` has the times of all rows."""
         rows = rows[self.is_own_row[rows]]
         days = local[rows] // DAY_NS * DAY_NS
@@ -48,7 +48,7 @@ class Listed(NamedTuple):
             own, largest = values[rows[firsts]], np.maximum.reduceat(values[rows], firsts)
             values[rows[firsts]] = np.where(own, own, largest)
 
-    def note_columns(self, rows: Column, starts: Column, findings: Findings) -> None:
+    def note_columns(self, rows: Column, starts: Column, findings: ReaderNotes) -> None:
         """Add the actions of bars. A column that is filled for most days lists none."""
         is_daily = len(rows) >= _ROWS_MIN and np.median(np.diff(starts)) < 2 * DAY_NS
         for name, values, found in (
@@ -64,14 +64,16 @@ class Listed(NamedTuple):
 
     def _actions(
         self, values: Column, rows: Column, times: Column, *, is_date: bool
-    ) -> list[Action]:
+    ) -> list[ListedAction]:
         return [
-            Action(int(times[at]), float(values[rows[at]]), is_date)
+            ListedAction(int(times[at]), float(values[rows[at]]), is_date)
             for at in np.flatnonzero(values[rows])
         ]
 
 
-def beside_bars(cells: Cells, numbers: dict[str, Numbers], is_timed: Column) -> Listed:
+def beside_bars(
+    cells: TableChunk, numbers: dict[str, NumberColumn], is_timed: Column
+) -> ActionColumns:
     """From the columns of a table of bars, and from rows such as "0.25 Dividend"."""
     splits, dividends = _ratios(cells, "split", is_timed), _amounts(cells, numbers, is_timed)
     is_own_row = np.zeros(len(is_timed), bool)
@@ -81,12 +83,12 @@ def beside_bars(cells: Cells, numbers: dict[str, Numbers], is_timed: Column) -> 
             if found and (value := _ratio(found[1])) >= 0:
                 is_own_row[at] = True
                 (splits if "split" in found[2].lower() else dividends)[at] = value
-    return Listed(np.where(splits == 1, 0, splits), dividends, is_own_row)
+    return ActionColumns(np.where(splits == 1, 0, splits), dividends, is_own_row)
 
 
 def alone(
-    cells: Cells, given: Conventions, delimiter: str, findings: Findings
-) -> tuple[Listed, Column]:
+    cells: TableChunk, given: BarFileOptions, delimiter: str, findings: ReaderNotes
+) -> tuple[ActionColumns, Column]:
     """From a table that has only actions. Also returns the local time of each row."""
     if "action" in cells.columns and not cells.columns.keys() & {"split", "dividend"}:
         kinds, values = cells.text("action"), cells.text("value")
@@ -104,11 +106,11 @@ def alone(
     dividends = _amounts(cells, numbers, every, is_needed=True)
     local = read_times(cells, "time", given).local
     cells.refuse((local == NONE) & (splits + dividends > 0), "time", "is not a date")
-    return Listed(np.where(splits == 1, 0, splits), dividends, every), local
+    return ActionColumns(np.where(splits == 1, 0, splits), dividends, every), local
 
 
 def _amounts(
-    cells: Cells, numbers: dict[str, Numbers], is_used: Column, *, is_needed: bool = False
+    cells: TableChunk, numbers: dict[str, NumberColumn], is_used: Column, *, is_needed: bool = False
 ) -> Column:
     if "dividend" not in numbers:
         return np.zeros(len(is_used))
@@ -120,7 +122,7 @@ def _amounts(
     return np.asarray(np.nan_to_num(values))
 
 
-def _ratios(cells: Cells, name: str, is_used: Column, *, is_needed: bool = False) -> Column:
+def _ratios(cells: TableChunk, name: str, is_used: Column, *, is_needed: bool = False) -> Column:
     """A column of words, such as "train" and "test", lists no splits."""
     if name not in cells.columns or cells.columns[name].type == pa.null():
         return np.zeros(len(is_used))

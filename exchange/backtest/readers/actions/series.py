@@ -12,7 +12,7 @@ import numpy as np
 from exchange.backtest import messages as m
 from exchange.backtest.events import blocks as b
 from exchange.backtest.events.blocks import Block, Column
-from exchange.backtest.readers.conventions import Action, Findings
+from exchange.backtest.readers.conventions import ListedAction, ReaderNotes
 from exchange.model.units import DAY_NS
 from exchange.schedule.moments import show_moment
 
@@ -21,15 +21,15 @@ SAME_ACTION_NS = 4 * DAY_NS
 _DATES_SHOWN = 3
 
 
-class Placed(NamedTuple):
+class ActionAtBar(NamedTuple):
     """A split or dividend, located at the index of its ex-date's bar."""
 
     at: int
     value: float
-    findings: Findings
+    findings: ReaderNotes
 
 
-class Series:
+class BarSeries:
     """A recording's bars as float columns, against which splits and dividends are checked.
 
     Attributes:
@@ -50,7 +50,9 @@ class Series:
         self._day_shift_ns = day_shift_ns
         self._last_days = np.maximum(self.starts, self.ends - DAY_NS) + day_shift_ns
 
-    def placed(self, findings: Findings, actions: Sequence[Action]) -> Iterator[Placed]:
+    def placed(
+        self, findings: ReaderNotes, actions: Sequence[ListedAction]
+    ) -> Iterator[ActionAtBar]:
         """Place the actions after the first bar and up to the last. Others change nothing."""
         for one in dict.fromkeys(actions):
             if one.is_date:
@@ -58,7 +60,7 @@ class Series:
             else:
                 at = int(np.searchsorted(self.ends, one.ts_ns, "right"))
             if 0 < at < len(self.starts):
-                yield Placed(at, one.value, findings)
+                yield ActionAtBar(at, one.value, findings)
 
     def is_near(self, at: int, other: int) -> bool:
         """Whether two sources may mean the same action with these bars."""

@@ -10,8 +10,8 @@ import numpy as np
 from exchange.backtest.events.blocks import Column
 from exchange.backtest.messages import DataError
 from exchange.backtest.readers.actions.adjusted_close import AdjustedClose
-from exchange.backtest.readers.actions.series import Placed, Series, show_ratio
-from exchange.backtest.readers.conventions import Findings, option
+from exchange.backtest.readers.actions.series import ActionAtBar, BarSeries, show_ratio
+from exchange.backtest.readers.conventions import ReaderNotes, option
 from exchange.model.units import DAY_NS
 
 CLEAR = log(1.2)
@@ -36,16 +36,16 @@ class Splits:
 
     def __init__(
         self,
-        series: Series,
-        sources: Sequence[Findings],
+        series: BarSeries,
+        sources: Sequence[ReaderNotes],
         close: AdjustedClose,
         adjusted: str,
-        notes: Findings,
+        notes: ReaderNotes,
     ) -> None:
         self._series, self._close, self._adjusted, self._notes = series, close, adjusted, notes
         self._complete = [one.without_splits for one in sources if one.without_splits]
-        self.applied: list[Placed] = []
-        self.contained: list[Placed] = []
+        self.applied: list[ActionAtBar] = []
+        self.contained: list[ActionAtBar] = []
         self.steps = close.steps.copy()
         listed = [x for one in sources for x in series.placed(one, one.splits)]
         for one in sorted(listed, key=lambda x: abs(log(x.value)) < CLEAR):
@@ -91,7 +91,7 @@ class Splits:
     def _is_known(self, at: int) -> bool:
         return any(self._series.is_near(at, x.at) for x in (*self.applied, *self.contained))
 
-    def _judge(self, one: Placed) -> None:
+    def _judge(self, one: ActionAtBar) -> None:
         series, size = self._series, log(one.value)
         if self._adjusted in {"splits", "all"}:
             self.contained.append(one)
@@ -122,7 +122,7 @@ class Splits:
             f"or adjusted prices. If the move was real, pass {option('adjusted', 'splits')}"
         )
 
-    def _at_its_jump(self, one: Placed) -> Placed:
+    def _at_its_jump(self, one: ActionAtBar) -> ActionAtBar:
         """Sources differ by a bar in the date, or write the ratio the other way round."""
         series, size = self._series, log(one.value)
         if abs(series.jumps[one.at] - size) < abs(size) / 2:
@@ -137,7 +137,7 @@ class Splits:
             return one._replace(value=1 / one.value)
         return one
 
-    def _lacks_small(self, one: Placed) -> bool:
+    def _lacks_small(self, one: ActionAtBar) -> bool:
         """The jump is weak evidence, so the adjusted close and the large splits go first."""
         size, jump = log(one.value), self._series.jumps[one.at]
         if self._close.is_known[one.at - 1 : one.at + 1].all():
@@ -164,7 +164,7 @@ class Splits:
         ratio = _simple_ratio(step)
         if abs(series.jumps[at] - step) < abs(series.jumps[at]):
             if (ratio or not 0 < step < _SUSPECT) and self._adjusted != "splits":
-                self.applied.append(Placed(at, ratio or exp(step), self._notes))
+                self.applied.append(ActionAtBar(at, ratio or exp(step), self._notes))
                 self.steps[at] -= log(ratio or exp(step))
         elif abs(log(series.opens[at] / series.closes[at]) - step) < abs(step) / 2:
             is_long = series.ends[at] - series.starts[at] > 2 * DAY_NS

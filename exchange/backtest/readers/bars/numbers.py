@@ -10,8 +10,8 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from exchange.backtest.events.blocks import Column
-from exchange.backtest.readers.cells import Cells
-from exchange.backtest.readers.conventions import Conventions, Findings, option
+from exchange.backtest.readers.cells import TableChunk
+from exchange.backtest.readers.conventions import BarFileOptions, ReaderNotes, option
 
 _EMPTY = r"(?i)^(|null|nan|n/?a|#n/a|none|nat|[-–—.]+)$"  # noqa: RUF001 - dashes of other widths
 _CURRENCY = r"(?:[A-Z]{0,2}\p{Sc}|\x{FFFD}|USDT?|EUR|GBP|GBp|JPY|CHF|CAD|AUD|HKD|CNY|INR|Rs\.?)"
@@ -23,7 +23,7 @@ _WITH_POINT = _NUMBER.replace("G", ",").replace("D", r"\.")
 _WITH_COMMA = _NUMBER.replace("G", r"\.").replace("D", ",")
 
 
-class Numbers(NamedTuple):
+class NumberColumn(NamedTuple):
     """A parsed numeric column of a bar file.
 
     A value is NaN where its cell is empty or, as `is_bad` says, holds other text.
@@ -33,7 +33,7 @@ class Numbers(NamedTuple):
     is_bad: Column
 
 
-class _Spelled(NamedTuple):
+class _NumberText(NamedTuple):
     """A numeric column as text, and the rows that fit a decimal point or a decimal comma."""
 
     text: pa.Array
@@ -44,8 +44,12 @@ class _Spelled(NamedTuple):
 
 
 def read_numbers(
-    cells: Cells, names: Iterable[str], given: Conventions, delimiter: str, findings: Findings
-) -> dict[str, Numbers]:
+    cells: TableChunk,
+    names: Iterable[str],
+    given: BarFileOptions,
+    delimiter: str,
+    findings: ReaderNotes,
+) -> dict[str, NumberColumn]:
     """The columns that exist of some. All of them together decide what "1,234" is."""
     names = [name for name in names if name in cells.columns]
     texts = [name for name in names if cells.columns[name].type != pa.float64()]
@@ -65,7 +69,9 @@ def read_numbers(
         with_comma = pc.replace_substring(pc.replace_substring(one.text, ".", ""), ",", ".")
         digits = pc.if_else(is_comma, with_comma, pc.replace_substring(one.text, ",", ""))
         digits = pc.if_else(is_number, pc.binary_join_element_wise(digits, one.exponents, ""), None)
-        found[name] = Numbers(np.asarray(digits.cast(pa.float64())), ~(is_number | one.is_empty))
+        found[name] = NumberColumn(
+            np.asarray(digits.cast(pa.float64())), ~(is_number | one.is_empty)
+        )
     return found
 
 
@@ -74,11 +80,11 @@ def matches(text: pa.Array, pattern: str) -> Column:
     return np.asarray(pc.match_substring_regex(text, pattern).fill_null(fill_value=False))
 
 
-def _plain(column: pa.Array) -> Numbers:
-    return Numbers(np.asarray(column), np.zeros(len(column), bool))
+def _plain(column: pa.Array) -> NumberColumn:
+    return NumberColumn(np.asarray(column), np.zeros(len(column), bool))
 
 
-def _spelled(text: pa.Array, *, has_units: bool) -> _Spelled:
+def _spelled(text: pa.Array, *, has_units: bool) -> _NumberText:
     text = pc.replace_substring_regex(text.fill_null(""), _DECORATION, "")
     exponents = pa.repeat("", len(text))
     if has_units:
@@ -87,11 +93,11 @@ def _spelled(text: pa.Array, *, has_units: bool) -> _Spelled:
             exponents = pc.if_else(has_unit, f"e{power}", exponents)
             text = pc.if_else(has_unit, pc.utf8_slice_codeunits(text, 0, -1), text)
     fits = matches(text, _WITH_POINT), matches(text, _WITH_COMMA)
-    return _Spelled(text, exponents, matches(text, _EMPTY), *fits)
+    return _NumberText(text, exponents, matches(text, _EMPTY), *fits)
 
 
 def _decimal_mark(
-    cells: Cells, spelled: dict[str, _Spelled], delimiter: str, findings: Findings
+    cells: TableChunk, spelled: dict[str, _NumberText], delimiter: str, findings: ReaderNotes
 ) -> str:
     """The mark of the cells that fit only one. It settles those that fit both."""
     has_point = any((one.fits_point & ~one.fits_comma).any() for one in spelled.values())

@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 
 from exchange.backtest.events.blocks import Column
-from exchange.backtest.readers.conventions import Findings, counted
+from exchange.backtest.readers.conventions import ReaderNotes, counted
 from exchange.model.units import DAY_NS
 
 _WILD, _STRAY = 5, 1.5
@@ -14,7 +14,7 @@ _FLAT_RUN = 5
 
 
 def warn_of_oddities(
-    lines: Column, starts: Column, prices: Column, volumes: Column, findings: Findings
+    lines: Column, starts: Column, prices: Column, volumes: Column, findings: ReaderNotes
 ) -> None:
     """Wild highs and lows, stray bars, holes in the dates, and runs of filler bars."""
     if len(starts) <= 1:

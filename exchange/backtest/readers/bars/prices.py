@@ -8,8 +8,8 @@ import pyarrow as pa
 from exchange.backtest import messages as m
 from exchange.backtest.events.blocks import POWERS, Column
 from exchange.backtest.readers.bars.columns import PRICES
-from exchange.backtest.readers.cells import DIGITS, Cells
-from exchange.backtest.readers.conventions import Findings, counted, option
+from exchange.backtest.readers.cells import DIGITS, TableChunk
+from exchange.backtest.readers.conventions import ReaderNotes, counted, option
 from exchange.model.units import PRICE_MAX
 
 _NOISE = 1e-6
@@ -35,7 +35,9 @@ def without_noise(prices: Column) -> Column | None:
     return np.asarray(short.cast(pa.float64())).reshape(prices.shape)
 
 
-def consistent(cells: Cells, prices: Column, way: str, findings: Findings) -> tuple[Column, Column]:
+def consistent(
+    cells: TableChunk, prices: Column, way: str, findings: ReaderNotes
+) -> tuple[Column, Column]:
     """The four prices of each bar, and which bars to keep. `way` is the option `bad_bars`."""
     prices = prices if way else _with_lone_closes(cells, prices, findings)
     first, high, low, last = prices
@@ -86,7 +88,7 @@ def consistent(cells: Cells, prices: Column, way: str, findings: Findings) -> tu
     return widened, np.asarray(~is_missing.all(axis=0) if way == "repair" else ~is_bad)
 
 
-def _with_lone_closes(cells: Cells, prices: Column, findings: Findings) -> Column:
+def _with_lone_closes(cells: TableChunk, prices: Column, findings: ReaderNotes) -> Column:
     """An index's first years and a halted day have only a close, which contradicts nothing."""
     is_lone = (np.nan_to_num(prices[:3]) == 0).all(axis=0) & (prices[3] > 0)
     if not is_lone.any():
@@ -112,7 +114,7 @@ def _are_slight(prices: Column, is_bad: Column) -> bool:
     return bool(is_bad.sum() <= _FEW * len(is_bad) and (_misses(prices)[is_bad] <= _SLIGHT).all())
 
 
-def refuse_running_totals(cells: Cells, prices: Column, heading: str) -> None:
+def refuse_running_totals(cells: TableChunk, prices: Column, heading: str) -> None:
     """A ticker's rows have the last price beside the open, high and low of the day so far."""
     stays = np.diff(prices) == 0
     moved = ~stays[3]
@@ -122,7 +124,7 @@ def refuse_running_totals(cells: Cells, prices: Column, heading: str) -> None:
         cells.refuse(np.append([False], is_running), "open", cause)
 
 
-def in_units(cells: Cells, prices: Column, findings: Findings) -> Column:
+def in_units(cells: TableChunk, prices: Column, findings: ReaderNotes) -> Column:
     """In units of 1e-9."""
     found, is_rounded = [], False
     for name, values in zip(PRICES, prices, strict=True):

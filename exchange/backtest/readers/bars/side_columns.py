@@ -11,8 +11,8 @@ import pyarrow.compute as pc
 from exchange.backtest.events.blocks import Column
 from exchange.backtest.readers.actions.series import decimals_of
 from exchange.backtest.readers.bars.numbers import matches
-from exchange.backtest.readers.cells import Cells
-from exchange.backtest.readers.conventions import Findings, counted
+from exchange.backtest.readers.cells import TableChunk
+from exchange.backtest.readers.conventions import ReaderNotes, counted
 from exchange.backtest.readers.headings import bare
 from exchange.model.units import DAY_NS
 
@@ -21,7 +21,9 @@ _ACTIONS_SHARE, _REVERSE_SPLIT, _FALLS_PER_RISE = 0.1, 1.5, 4
 _WEEK, _WORKDAYS, _THURSDAY, _RARE_SHARE = 7, 5, 3, 0.05
 
 
-def adjusted_closes(cells: Cells, bars: tuple[Column, Column], findings: Findings) -> Column | None:
+def adjusted_closes(
+    cells: TableChunk, bars: tuple[Column, Column], findings: ReaderNotes
+) -> Column | None:
     """On an ex-date, some exchanges state the previous close after the action.
 
     A missing row makes it differ too, so it counts only between two trading days in a row.
@@ -64,7 +66,10 @@ def _is_next_trading_day(starts: Column) -> Column:
 
 
 def in_shares(
-    cells: Cells, bars: tuple[Column, Column], headings: Mapping[str, str], findings: Findings
+    cells: TableChunk,
+    bars: tuple[Column, Column],
+    headings: Mapping[str, str],
+    findings: ReaderNotes,
 ) -> Column:
     """`bars` has the closes and volumes. The latest decide, as earlier ones may be adjusted."""
     (closes, volumes), turnovers = bars, _numbers(cells, "turnover")
@@ -83,7 +88,7 @@ def in_shares(
     return volumes * _LOT
 
 
-def _numbers(cells: Cells, name: str) -> Column:
+def _numbers(cells: TableChunk, name: str) -> Column:
     """NaN for other text, for which a file is not refused."""
     text = cells.text(name)
     is_number = matches(text, r"^\d+(\.\d*)?([eE][-+]?\d{1,2})?$")

@@ -5,8 +5,8 @@ from __future__ import annotations
 import numpy as np
 
 from exchange.backtest.events.blocks import INT_MAX, ROWS, Column
-from exchange.backtest.readers.bars.times import HOUR_NS, ISO, NONE, Times
-from exchange.backtest.readers.conventions import Findings, option
+from exchange.backtest.readers.bars.times import HOUR_NS, ISO, NONE, TimeColumn
+from exchange.backtest.readers.conventions import ReaderNotes, option
 from exchange.model.units import DAY_NS, NS_PER_S
 
 MINUTE_NS = 60 * NS_PER_S
@@ -31,7 +31,7 @@ def usual_lengths(stamps: Column) -> Column:
     return np.minimum.accumulate([*usual, usual[-1]]).repeat(ROWS)[: len(stamps)]
 
 
-def sign_of_end(times: Times, length_ns: int) -> str:
+def sign_of_end(times: TimeColumn, length_ns: int) -> str:
     """What shows that the stamps are the ends of their bars, or ""."""
     local, of_day = times.local, times.local % DAY_NS
     if len(local) < _ROWS_MIN:
@@ -75,7 +75,7 @@ def _sessions_are_shifted(stamps: Column, length_ns: int) -> bool:
     return in_breaks or _mostly_shifted(firsts, lasts, length_ns)
 
 
-def warn_of_shifted_sessions(times: Times, length_ns: int, findings: Findings) -> None:
+def warn_of_shifted_sessions(times: TimeColumn, length_ns: int, findings: ReaderNotes) -> None:
     """For stamps that are taken as starts, though their sessions hint at ends."""
     firsts, lasts = _sessions(times.in_utc(""))
     if len(firsts) > 1:
@@ -87,7 +87,9 @@ def warn_of_shifted_sessions(times: Times, length_ns: int, findings: Findings) -
         findings.warnings.append(f"the first and last bar of a session leave {_UNCLEAR}")
 
 
-def sign_in_volumes(times: Times, volumes: Column, length_ns: int, findings: Findings) -> str:
+def sign_in_volumes(
+    times: TimeColumn, volumes: Column, length_ns: int, findings: ReaderNotes
+) -> str:
     """With extended hours, the volume steps up at the open and down at the close.
 
     Both are on a half hour. A closing auction may fall into the bar that starts at the close, so

@@ -18,9 +18,9 @@ from exchange.backtest.readers.bars.columns import PRICES
 from exchange.backtest.readers.bars.numbers import matches, read_numbers
 from exchange.backtest.readers.bars.oddities import warn_of_oddities
 from exchange.backtest.readers.bars.prices import BAD_BARS
-from exchange.backtest.readers.bars.times import HOUR_NS, NONE, Times, read_times
-from exchange.backtest.readers.cells import AMOUNT_MAX, Cells
-from exchange.backtest.readers.conventions import Conventions, Findings, counted, option
+from exchange.backtest.readers.bars.times import HOUR_NS, NONE, TimeColumn, read_times
+from exchange.backtest.readers.cells import AMOUNT_MAX, TableChunk
+from exchange.backtest.readers.conventions import BarFileOptions, ReaderNotes, counted, option
 from exchange.backtest.readers.headings import bare
 from exchange.model.units import DAY_NS
 from exchange.schedule.moments import show_length
@@ -33,7 +33,7 @@ _SATURDAY, _SATURDAYS_SHARE = 2, 0.1  # 1970 began with a Thursday
 _RIVALS_SHARE, _RIVALS_DISTANCE = 0.05, 0.25
 
 
-class Habits(NamedTuple):
+class VendorFormat(NamedTuple):
     """The conventions of a bar file's vendor, as inferred from the file's form or name.
 
     Attributes:
@@ -50,7 +50,7 @@ class Habits(NamedTuple):
     is_stooq: bool = False
 
 
-class Bars(NamedTuple):
+class ConvertedBars(NamedTuple):
     """One instrument's converted bars in time order.
 
     `had_noise` is set if the prices were 32-bit floats.
@@ -68,7 +68,7 @@ class BarTable:
     """
 
     def __init__(
-        self, cells: Cells, given: Conventions, habits: Habits, findings: Findings
+        self, cells: TableChunk, given: BarFileOptions, habits: VendorFormat, findings: ReaderNotes
     ) -> None:
         self._cells, self._given, self._habits = cells, given, habits
         self._times = read_times(cells, "time", given)
@@ -97,12 +97,14 @@ class BarTable:
         zone = _ZONES_OF_HEADINGS[named[1]] if named else habits.zone
         self._zone = given.zone or self._times.zone or zone
 
-    def convert(self, rows: Column, findings: Findings, *, has_multiplier: bool) -> Bars:
+    def convert(
+        self, rows: Column, findings: ReaderNotes, *, has_multiplier: bool
+    ) -> ConvertedBars:
         """The bars among the rows of one instrument. Raises DataError."""
         self._actions.note_own_rows(rows, self._times.local, findings)
         rows, times = self._in_order(rows[self._is_row[rows]], findings)
         if not rows.size:
-            return Bars(iter(()), 0, had_noise=False)
+            return ConvertedBars(iter(()), 0, had_noise=False)
         starts, ends, length_ns = self._spans(rows, times, findings)
         self._actions.note_columns(rows, starts, findings)
         first, *_, last = prices = self._prices[:, rows]
@@ -135,10 +137,10 @@ class BarTable:
         if bare(self._habits.headings["close"]) in {"price", "last", "lastprice"}:
             bar_prices.refuse_running_totals(cells, prices, self._habits.headings["close"])
         blocks = _blocks(cells, (starts, ends), units, volumes)
-        return Bars(blocks, length_ns, clean is not None)
+        return ConvertedBars(blocks, length_ns, clean is not None)
 
     def _note_adjustments(
-        self, cells: Cells, rows: Column, bars: tuple[Column, Column], findings: Findings
+        self, cells: TableChunk, rows: Column, bars: tuple[Column, Column], findings: ReaderNotes
     ) -> None:
         starts, closes = bars
         lists_splits = any(re.search(r"\d", word) for word in cells.words("split")[1])
@@ -156,7 +158,7 @@ class BarTable:
     def _is_stamped_by_close(self) -> bool:
         return bare(self._habits.headings["time"]) in {"closetime", "endtime", "timeclose"}
 
-    def _in_order(self, rows: Column, findings: Findings) -> tuple[Column, Column]:
+    def _in_order(self, rows: Column, findings: ReaderNotes) -> tuple[Column, Column]:
         """The rows from the oldest on, each time once, and their times in UTC."""
         times = self._times.take(rows).in_utc(self._zone)
         steps = np.diff(times)
@@ -194,7 +196,9 @@ class BarTable:
         self._actions.gather(rows[order], np.flatnonzero(~is_again))
         return rows[order[~is_again]], times[order[~is_again]]
 
-    def _spans(self, rows: Column, utc: Column, findings: Findings) -> tuple[Column, Column, int]:
+    def _spans(
+        self, rows: Column, utc: Column, findings: ReaderNotes
+    ) -> tuple[Column, Column, int]:
         given, times = self._given, self._times.take(rows)
         lengths = stamps.usual_lengths(utc)
         if given.bar_length:
@@ -236,7 +240,7 @@ class BarTable:
             utc = utc + DAY_NS
         return *stamps.spans(utc, lengths, is_end=is_end), length_ns
 
-    def _sign_of_end(self, rows: Column, length_ns: int, findings: Findings) -> str:
+    def _sign_of_end(self, rows: Column, length_ns: int, findings: ReaderNotes) -> str:
         if self._is_stamped_by_close():
             return "its heading says"
         has_volume = "volume" in self._values and (self._values["volume"][rows] > 0).any()
@@ -250,14 +254,16 @@ class BarTable:
             stamps.warn_of_shifted_sessions(times, length_ns, findings)
         return sign
 
-    def _zone_in_words(self, times: Times) -> str:
+    def _zone_in_words(self, times: TimeColumn) -> str:
         if (times.offsets != NONE).all():
             return "with their own offsets" if times.offsets.any() else "in UTC"
         if self._zone:
             return f"in {self._zone}"
         return "taken as UTC (--zone states another)" if times.has_clock else "taken as UTC"
 
-    def _volumes(self, cells: Cells, rows: Column, closes: Column, findings: Findings) -> Column:
+    def _volumes(
+        self, cells: TableChunk, rows: Column, closes: Column, findings: ReaderNotes
+    ) -> Column:
         """Of two volumes, the coin's is the one that, times the price, gives the other."""
         name, headings = "volume", self._habits.headings
         if "other_volume" in self._values:
@@ -285,7 +291,7 @@ class BarTable:
         return np.asarray(np.nan_to_num(volumes))
 
 
-def _note_adjusted(starts: Column, closes: Column, adjusted: Column, findings: Findings) -> None:
+def _note_adjusted(starts: Column, closes: Column, adjusted: Column, findings: ReaderNotes) -> None:
     has = (adjusted > 0) & (adjusted < AMOUNT_MAX)
     if has.any():
         findings.adjusted_closes = starts[has], closes[has], adjusted[has]
@@ -296,7 +302,7 @@ def _note_adjusted(starts: Column, closes: Column, adjusted: Column, findings: F
         )
 
 
-def _starts_with_a_quote(cells: Cells, is_timed: Column) -> bool:
+def _starts_with_a_quote(cells: TableChunk, is_timed: Column) -> bool:
     """Nasdaq.com has put the latest quote above the daily bars."""
     if len(is_timed) <= 1 or is_timed[0] or not is_timed[1]:
         return False
@@ -316,7 +322,7 @@ def _are_second_rows(is_rival: Column, times: Column, closes: Column) -> bool:
 
 
 def _blocks(
-    cells: Cells, spans: tuple[Column, Column], prices: Column, volumes: Column
+    cells: TableChunk, spans: tuple[Column, Column], prices: Column, volumes: Column
 ) -> Iterator[Block]:
     starts, ends = spans
     arrivals = cells.times("arrival", optional=True)

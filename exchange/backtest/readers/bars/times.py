@@ -13,8 +13,8 @@ import pyarrow.compute as pc
 
 from exchange.backtest.events.blocks import INT_MAX, Column
 from exchange.backtest.readers.bars.numbers import matches
-from exchange.backtest.readers.cells import Cells
-from exchange.backtest.readers.conventions import Conventions, option
+from exchange.backtest.readers.cells import TableChunk
+from exchange.backtest.readers.conventions import BarFileOptions, option
 from exchange.model.units import DAY_NS, NS_PER_S
 from exchange.schedule.moments import zone_of
 
@@ -50,7 +50,7 @@ _OFFSET = re.compile(r"(?:gmt|utc)?\s*([-+])(\d\d?):?(\d\d)?(?:\s*(?:\(.*\)|[a-z
 _NOON, _MINUTES = 12, 60
 
 
-class Times(NamedTuple):
+class TimeColumn(NamedTuple):
     """A parsed time column of a bar file: local times with their offsets from UTC.
 
     Attributes:
@@ -65,7 +65,7 @@ class Times(NamedTuple):
     has_clock: bool = True
     zone: str = ""
 
-    def take(self, rows: Column) -> Times:
+    def take(self, rows: Column) -> TimeColumn:
         """The times of the selected rows."""
         return self._replace(local=self.local[rows], offsets=self.offsets[rows])
 
@@ -87,7 +87,7 @@ class Times(NamedTuple):
         return np.where(is_stated, found, np.where(is_repeated, second, first)[::way])
 
 
-def read_times(cells: Cells, name: str, given: Conventions) -> Times:
+def read_times(cells: TableChunk, name: str, given: BarFileOptions) -> TimeColumn:
     """A column of times; "time" may be a time of day beside a column "date". Raises DataError."""
     column = cells.columns[name]
     unstated = np.full(len(column), NONE)
@@ -95,14 +95,14 @@ def read_times(cells: Cells, name: str, given: Conventions) -> Times:
         column = cells.cast(name, column, pa.timestamp("ns", column.type.tz), "a time")
         local = _integers(pc.local_timestamp(column))
         offsets = local - _integers(column) if column.type.tz else unstated
-        return Times(local, offsets, "timestamps", bool((local[local != NONE] % DAY_NS).any()))
+        return TimeColumn(local, offsets, "timestamps", bool((local[local != NONE] % DAY_NS).any()))
     text = cells.text(name)
     if name == "time" and "date" in cells.columns:
         text = _joined(cells.text("date"), text)
     with suppress(pa.ArrowInvalid):  # another form, or one with offsets
         local = _integers(text.cast(pa.timestamp("ns")))
         longest = pc.max(pc.binary_length(text)).as_py() or 0
-        return Times(local, unstated, ISO, longest > len("2024-03-05"))
+        return TimeColumn(local, unstated, ISO, longest > len("2024-03-05"))
     is_count = matches(text, r"^-?\d+(\.\d*)?([eE]\+?\d+)?$")
     is_date = matches(text, rf"{_DIGITS}(\.0)?$|^\d{{6}}$")
     if is_count.sum() > 2 * is_date.sum() and 2 * is_count.sum() >= matches(text, r"\d").sum():
@@ -132,7 +132,7 @@ def _joined(days: pa.Array, times: pa.Array) -> pa.Array:
     return pc.binary_join_element_wise(days, times, " ")
 
 
-def _counted(cells: Cells, name: str, text: pa.Array) -> Times:
+def _counted(cells: TableChunk, name: str, text: pa.Array) -> TimeColumn:
     """Seconds to nanoseconds since 1970, also mixed, or a spreadsheet's days."""
     is_given = np.asarray(text.is_valid())
     sizes = np.asarray(text.cast(pa.float64()).fill_null(0))
@@ -141,7 +141,9 @@ def _counted(cells: Cells, name: str, text: pa.Array) -> Times:
         is_given &= sizes > 0
         local = np.rint((sizes - _EXCEL_EPOCH_DAY) * 86_400).astype(np.int64) * NS_PER_S
         form, has_clock = "a spreadsheet's day numbers", bool((sizes % 1).any())
-        return Times(np.where(is_given, local, NONE), np.full(len(text), NONE), form, has_clock)
+        return TimeColumn(
+            np.where(is_given, local, NONE), np.full(len(text), NONE), form, has_clock
+        )
     unit = next((one for one in _UNITS if usual * one <= INT_MAX), 1)
     units = np.full(len(text), unit)
     for one in _UNITS:
@@ -156,10 +158,10 @@ def _counted(cells: Cells, name: str, text: pa.Array) -> Times:
     local = np.asarray(whole.cast(pa.int64()).fill_null(0)) * units
     local += np.rint(rest * units).astype(np.int64)
     form = f"{_UNITS[unit]} since 1970"
-    return Times(np.where(is_given, local, NONE), np.zeros(len(text), np.int64), form)
+    return TimeColumn(np.where(is_given, local, NONE), np.zeros(len(text), np.int64), form)
 
 
-def _written(cells: Cells, name: str, text: pa.Array, given: Conventions) -> Times:
+def _written(cells: TableChunk, name: str, text: pa.Array, given: BarFileOptions) -> TimeColumn:
     """Each distinct date and each distinct time of day is parsed once."""
     text = pc.replace_substring_regex(text.fill_null(""), r"[\s\x{A0}\x{202F}]+", " ")
     text = pc.replace_substring_regex(text, r"^(\d{8,14})\.0$", r"\1")
@@ -181,7 +183,7 @@ def _written(cells: Cells, name: str, text: pa.Array, given: Conventions) -> Tim
     numbers = numbers[day_codes]
     local = np.where((numbers == NONE) | (times == NONE), NONE, numbers * DAY_NS + times)
     has_clock = bool(matches(parts.field("clock"), ".")[local != NONE].any())
-    return Times(local, offsets, form, has_clock, next(iter(regions.values()), ""))
+    return TimeColumn(local, offsets, form, has_clock, next(iter(regions.values()), ""))
 
 
 def _region(name: str) -> str:
@@ -214,7 +216,7 @@ def _clock(text: str) -> tuple[int, int, str]:
 
 
 def _days(
-    cells: Cells, name: str, texts: list[str], codes: Column, order: str
+    cells: TableChunk, name: str, texts: list[str], codes: Column, order: str
 ) -> tuple[Column, str]:
     """The days since 1970 of the distinct dates, in their order of appearance, and their form."""
     fields = [_fields(text) for text in texts]

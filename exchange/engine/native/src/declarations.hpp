@@ -47,7 +47,7 @@ inline void begin_crossings(State&, Listing&);
 inline void enter_dark(State&, Emitter&, Listing&, Order*);
 inline bool retry_dark(State&, Emitter&, Listing&);
 inline void publish_interest(State&, Emitter&);
-// margin.hpp
+// calls_and_variation_margin.hpp
 inline void settle_variation(State&, Emitter&, const Listing* only = nullptr);
 inline void postpone_liquidations(State&, uint64_t until_ns);
 // settlement_price.hpp

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from exchange.engine.reference.risk.risk_books import Holding
+from exchange.engine.reference.risk.risk_state import PositionCost
 
 
-def close_out(held: Holding, position: int, qty: int, value: int) -> int:
+def close_out(held: PositionCost, position: int, qty: int, value: int) -> int:
     """Move the cost of a holding by a signed quantity and notional; returns what was realised.
 
     `position` is the quantity before. Keeps `cost_after == cost_before + value + realised`.

@@ -30,13 +30,13 @@ from exchange.engine.reference.perpetuals.revisions import (
     unbook_perpetual,
 )
 from exchange.engine.reference.risk.account_limits.day_trades import (
-    give_back,
-    take_again,
+    reapply_opened_qty,
+    reverse_opened_qty,
     uncount_day_trades,
 )
 from exchange.engine.reference.risk.account_value.valuation import held_qty
 from exchange.engine.reference.risk.kill_switches.runaway_counters import count_pnl
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
 from exchange.engine.reference.state import State
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.enums import OrdStatus
@@ -171,7 +171,7 @@ def _bust(state: State, out: Emitter, command: BustTrade) -> None:
     with revising(state, out, record):
         _unbook(state, out, record)
     count_pnl(state, record, -1)
-    give_back(state, record)
+    reverse_opened_qty(state, record)
     _revise_orders(state, record, -record.qty, -record.price * record.qty)
     uncount_day_trades(state, record)
     out.emit(
@@ -223,9 +223,9 @@ def _correct(state: State, out: Emitter, command: CorrectTrade) -> None:
     with revising(state, out, record):
         _unbook(state, out, record)
         count_pnl(state, record, -1)
-        give_back(state, record)
+        reverse_opened_qty(state, record)
         record.price, record.qty = command.price or record.price, command.qty or record.qty
-        take_again(state, record)
+        reapply_opened_qty(state, record)
         more_value = record.price * record.qty - former[0] * former[1]
         _revise_orders(state, record, record.qty - former[1], more_value)
         _set_fees(state, record)

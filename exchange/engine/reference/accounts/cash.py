@@ -15,20 +15,23 @@ from exchange.engine.reference.accounts.uncleared import refuse_uncleared, refus
 from exchange.engine.reference.accounts.withdrawable import free_cash
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.account_value.collateral import collateral, owes_elsewhere
+from exchange.engine.reference.risk.account_value.collateral import (
+    has_deficit_elsewhere,
+    value_collateral,
+)
 from exchange.engine.reference.risk.account_value.stale_positions import free_margin
 from exchange.engine.reference.risk.account_value.valuation import (
-    appraise,
+    assume_trades,
+    missing_call_cover,
     position_value,
-    supposing,
-    uncovered,
+    value_account,
 )
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
-from exchange.engine.reference.risk.margin_requirements.requirements import has_own_margin
-from exchange.engine.reference.risk.order_checks.doubtful_collateral import withdrawal_detail
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
+from exchange.engine.reference.risk.margin_requirements.position_margin import has_own_margin
 from exchange.engine.reference.risk.order_checks.order_holds import is_frozen
-from exchange.engine.reference.risk.prices.asset_rates import asset_links, rate_of, to_root
-from exchange.engine.reference.risk.prices.marks import quoted_mark
+from exchange.engine.reference.risk.order_checks.unconfirmed_prices import withdrawal_detail
+from exchange.engine.reference.risk.prices.asset_rates import asset_links, asset_rate, to_root
+from exchange.engine.reference.risk.prices.marks import valuation_price
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, InstrumentStatus, is_number_of
 from exchange.model.market.instrument import is_currency
@@ -70,24 +73,24 @@ def is_secured_without(state: State, account_id: int, instrument_id: int, qty: i
     is_retired = listing.instrument.status != InstrumentStatus.ACTIVE
     if is_retired or limits is None or not limits.account_type:
         return True
-    if owes_elsewhere(state, account_id, listing.instrument.currency):
+    if has_deficit_elsewhere(state, account_id, listing.instrument.currency):
         return False
-    if state.rules_version >= RULES_10 and quoted_mark(listing) and not listing.is_future:
-        with supposing(state, account_id, [(listing, -qty, 0)]):
+    if state.rules_version >= RULES_10 and valuation_price(listing) and not listing.is_future:
+        with assume_trades(state, account_id, [(listing, -qty, 0)]):
             return _is_secured(state, limits, listing)
     if limits.account_type == AccountType.CASH and listing.options:
-        with supposing(state, account_id, [(listing, -qty, 0)]):
-            if uncovered(state, account_id, listing):
+        with assume_trades(state, account_id, [(listing, -qty, 0)]):
+            if missing_call_cover(state, account_id, listing):
                 return False
-    worth = appraise(state, account_id, listing.instrument.currency)
+    worth = value_account(state, account_id, listing.instrument.currency)
     position = state.position(account_id, instrument_id)
     value = position_value(state, account_id, instrument_id) * qty // position
     if limits.account_type == AccountType.CASH:
         return worth.cash >= 0 and worth.equity >= value
     currency = listing.instrument.currency
-    whole = collateral(state, account_id, currency)
+    whole = value_collateral(state, account_id, currency)
     if currency in asset_links(state):
-        value = to_root(value, rate_of(state, currency))
+        value = to_root(value, asset_rate(state, currency))
     released = 0 if has_own_margin(listing) else value
     return whole._replace(rated_worst=whole.rated_worst - released).spare(limits) >= value
 
@@ -96,8 +99,8 @@ def _is_secured(state: State, limits: AccountLimits, listing: Listing) -> bool:
     account_id, currency = limits.account_id, listing.instrument.currency
     if limits.account_type == AccountType.MARGIN:
         return free_margin(state, limits, currency) >= 0
-    worth = appraise(state, account_id, currency)
-    is_covered = not (listing.options and uncovered(state, account_id, listing))
+    worth = value_account(state, account_id, currency)
+    is_covered = not (listing.options and missing_call_cover(state, account_id, listing))
     return is_covered and worth.cash >= 0 and worth.equity >= 0
 
 

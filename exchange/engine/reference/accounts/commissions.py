@@ -6,9 +6,9 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.risk.account_value.valuation import (
     NO_CHANGE,
-    Change,
+    ExposureChange,
     exposure_with,
-    involved,
+    involved_listings,
 )
 from exchange.engine.reference.state import State
 from exchange.model.enums import Side
@@ -43,14 +43,14 @@ def commission_on(terms: CommissionTerms, instrument: Instrument, value: int, or
 
 
 def commission_reserve(
-    state: State, account_id: int, currency: str, change: Change = NO_CHANGE
+    state: State, account_id: int, currency: str, change: ExposureChange = NO_CHANGE
 ) -> int:
     """What the open buys of an account would pay. A sale pays from its proceeds."""
     terms = commission_terms(state, account_id)
     if terms is None:
         return 0
     total = 0
-    for listing in involved(state, account_id, change):
+    for listing in involved_listings(state, account_id, change):
         instrument, number = listing.instrument, listing.instrument.instrument_id
         if instrument.currency != currency or listing.is_future:
             continue

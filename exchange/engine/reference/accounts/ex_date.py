@@ -11,7 +11,7 @@ from exchange.engine.reference.accounts.split import (
     refuse_ended,
     split_holdings,
 )
-from exchange.engine.reference.book.followers import is_market_stop
+from exchange.engine.reference.book.band_followers import is_market_stop
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.stop_index import waits_for_rise
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
@@ -19,9 +19,12 @@ from exchange.engine.reference.control.price_bands import convert_session, resta
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
-from exchange.engine.reference.risk.kill_switches.runaway_counters import set_aside, take_back
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
-from exchange.engine.reference.risk.order_checks.price_protection import reach_of
+from exchange.engine.reference.risk.kill_switches.runaway_counters import (
+    remove_from_runaway_pnl,
+    restore_to_runaway_pnl,
+)
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
+from exchange.engine.reference.risk.order_checks.price_protection import order_protection
 from exchange.engine.reference.risk.prices.lending_price import far_lending_price
 from exchange.engine.reference.risk.prices.price_guard import convert_guard
 from exchange.engine.reference.state import Listing, State
@@ -56,7 +59,7 @@ def _judge(state: State, command: ApplyExDate) -> Verdict:
     return verdict if command.reason else refuse(R.REASON_REQUIRED)
 
 
-class Adjusted(NamedTuple):
+class AdjustedOrder(NamedTuple):
     """An open order's price, quantities and terms after a split or dividend has adjusted it."""
 
     price: int
@@ -100,12 +103,12 @@ def _price_after(
     return instrument.on_tick_table(-(-price * den // (num * tick)) * tick, Side.SELL)
 
 
-def _adjusted(state: State, command: ApplyExDate, order: Order) -> Adjusted | None:
+def _adjusted(state: State, command: ApplyExDate, order: Order) -> AdjustedOrder | None:
     """What becomes of an order; None if it is canceled."""
     instrument, terms = state.listings[order.instrument_id].instrument, order.terms
     least = min(instrument.tick_size, 10**instrument.price_decimals // 100)
     if state.rules_version >= RULES_10 and 0 < command.dividend < least:
-        return Adjusted(order.price, order.leaves_qty, terms, order.cum_qty)
+        return AdjustedOrder(order.price, order.leaves_qty, terms, order.cum_qty)
     is_split, is_option = command.num > command.den, instrument.option.underlying_id
     if command.num < command.den or (is_split and (instrument.price_offset or is_option)):
         return None
@@ -143,7 +146,9 @@ def _adjusted(state: State, command: ApplyExDate, order: Order) -> Adjusted | No
             ),
         )
     filled = _filled_after(state, command, order)
-    return Adjusted(price, qty, terms, filled) if filled + qty <= instrument.qty_ceiling else None
+    return (
+        AdjustedOrder(price, qty, terms, filled) if filled + qty <= instrument.qty_ceiling else None
+    )
 
 
 def _ended(state: State, command: ApplyExDate) -> list[Order]:
@@ -191,7 +196,7 @@ def _lower_prices(state: State, out: Emitter, listing: Listing, dividend: int) -
     def lowered(price: int) -> int:
         return price and max(price - dividend, listing.instrument.tick_size)
 
-    aside = set_aside(state, listing)
+    aside = remove_from_runaway_pnl(state, listing)
     if listing.session.has_traded:
         listing.session.dynamic_base = listing.last_price
         listing.last_price = lowered(listing.last_price)
@@ -204,7 +209,7 @@ def _lower_prices(state: State, out: Emitter, listing: Listing, dividend: int) -
     convert_guard(state, out, listing, price, lowered)
     if price and not is_stale and far_lending_price(state, listing):
         _set_reference(out, listing, price)
-    take_back(listing, aside)
+    restore_to_runaway_pnl(listing, aside)
     restart_band(listing)
     schedule_sweep(state)
 
@@ -215,7 +220,7 @@ def _set_reference(out: Emitter, listing: Listing, price: int) -> None:
     out.emit(InstrumentChanged(0, listing.instrument))
 
 
-def _restate(state: State, out: Emitter, listing: Listing, order: Order, to: Adjusted) -> None:
+def _restate(state: State, out: Emitter, listing: Listing, order: Order, to: AdjustedOrder) -> None:
     was_resting, has_new_terms = order.is_resting, to.terms != order.terms
     was_watched = order.is_waiting and not listing.stops.is_triggered(order)
     if was_resting or was_watched:
@@ -224,7 +229,7 @@ def _restate(state: State, out: Emitter, listing: Listing, order: Order, to: Adj
     order.order_qty = order.cum_qty + order.leaves_qty
     order.last_ts_ns = state.now_ns
     if not order.price:
-        order.worst_price, order.cap_price = reach_of(state, listing, order, order.terms)
+        order.worst_price, order.cap_price = order_protection(state, listing, order, order.terms)
     elif state.rules_version >= RULES_12 and not is_market_stop(order):
         order.cap_price = 0  # the limit that it followed the band to is in former units
     out.emit(Restated(CancelReason.CORPORATE_ACTION.value, order.state()))

@@ -13,32 +13,39 @@ from exchange.engine.reference.control.instrument_changes import note_change
 from exchange.engine.reference.control.record_store import write_record
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
-from exchange.engine.reference.risk.account_limits.family_limits import (
-    above_family_position,
-    family_credit,
-)
 from exchange.engine.reference.risk.account_limits.limits_in_force import position_limit
-from exchange.engine.reference.risk.account_value.collateral import collateral
-from exchange.engine.reference.risk.account_value.lagging_positions import credit_used, lag_of
+from exchange.engine.reference.risk.account_limits.sub_account_limits import (
+    family_credit,
+    family_position_breach,
+)
+from exchange.engine.reference.risk.account_value.collateral import value_collateral
+from exchange.engine.reference.risk.account_value.lagging_positions import (
+    credit_used,
+    price_lag_charge,
+)
 from exchange.engine.reference.risk.account_value.valuation import (
     NO_CHANGE,
-    appraise,
+    assume_trades,
     held_qty,
-    supposing,
-    uncovered,
+    missing_call_cover,
+    value_account,
 )
-from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import would_open
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
-from exchange.engine.reference.risk.margin_requirements.offsets import weight_of
+from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import reduce_only_breach
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
+from exchange.engine.reference.risk.margin_requirements.offsets import underlying_weight
 from exchange.engine.reference.risk.order_checks.order_holds import FROZEN_DETAIL, is_frozen
-from exchange.engine.reference.risk.order_checks.shortfall import (
+from exchange.engine.reference.risk.order_checks.rejection_details import (
     cash_shortfall,
     cover_shortfall,
     credit_shortfall,
     qty_shortfall,
 )
-from exchange.engine.reference.risk.prices.asset_rates import root_of
-from exchange.engine.reference.risk.prices.marks import intrinsic, spot_of, strike_of
+from exchange.engine.reference.risk.prices.asset_rates import root_currency
+from exchange.engine.reference.risk.prices.marks import (
+    intrinsic_value,
+    spot_of,
+    strike_in_underlying,
+)
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import ExerciseStyle
 from exchange.model.market.corporate_action import ExerciseOption, OptionExercised
@@ -90,14 +97,18 @@ def _delivery(state: State, command: ExerciseOption) -> _Delivery | None:
     """It is in cash where the underlying cannot be delivered; None if that has no price."""
     option = state.listings[command.instrument_id]
     underlying = option.underlying or option
-    size, rest = divmod(weight_of(option), weight_of(underlying))
-    strike = strike_of(option, underlying) + underlying.instrument.price_offset
+    size, rest = divmod(underlying_weight(option), underlying_weight(underlying))
+    strike = strike_in_underlying(option, underlying) + underlying.instrument.price_offset
     is_live = all(x.is_active and not x.is_expired(state.now_ns) for x in option.delivered)
     is_alike = underlying.instrument.currency == option.instrument.currency
     if is_live and is_alike and 1 <= strike <= PRICE_MAX and not (rest or command.cash_settled):
         return _Delivery(option, underlying, size if option.is_call else -size, strike)
     spot = spot_of(option)
-    return None if spot is None else _Delivery(option, underlying, payoff=intrinsic(option, spot))
+    return (
+        None
+        if spot is None
+        else _Delivery(option, underlying, payoff=intrinsic_value(option, spot))
+    )
 
 
 def _judge(state: State, command: ExerciseOption) -> Verdict:
@@ -139,7 +150,7 @@ def _judge(state: State, command: ExerciseOption) -> Verdict:
 def _unoffered(state: State, account_id: int, listing: Listing) -> int:
     instrument = listing.instrument
     if instrument.base_asset:
-        worth = appraise(state, account_id, instrument.base_asset)
+        worth = value_account(state, account_id, instrument.base_asset)
         return min(
             (worth.cash - worth.reserved - worth.owed) // instrument.base_scale, POSITION_MAX
         )
@@ -149,9 +160,9 @@ def _unoffered(state: State, account_id: int, listing: Listing) -> int:
 
 def _judge_limits(state: State, limits: AccountLimits, underlying: Listing, bought: int) -> Verdict:
     account_id = limits.account_id
-    if detail := would_open(state, account_id, underlying, bought):
+    if detail := reduce_only_breach(state, account_id, underlying, bought):
         return refuse(R.ACCOUNT_REDUCE_ONLY, detail)
-    if detail := above_family_position(state, account_id, underlying, bought):
+    if detail := family_position_breach(state, account_id, underlying, bought):
         return refuse(R.POSITION_LIMIT_EXCEEDED, detail)
     held = held_qty(state, account_id, underlying)
     most = max(position_limit(state, limits, underlying), abs(held))
@@ -169,12 +180,12 @@ def _judge_funds(state: State, limits: AccountLimits, delivery: _Delivery, qty: 
         verdict = _judge_cash(state, limits, delivery, qty)
         if verdict.reason:
             return verdict
-    root = root_of(state, delivery.option.instrument.currency)
-    now = collateral(state, account_id, root)
-    with supposing(state, account_id, delivery.trades(qty)):
-        then = collateral(state, account_id, root)
-        lag = lag_of(state, limits, root)
-    lag_now = lag_of(state, limits, root)
+    root = root_currency(state, delivery.option.instrument.currency)
+    now = value_collateral(state, account_id, root)
+    with assume_trades(state, account_id, delivery.trades(qty)):
+        then = value_collateral(state, account_id, root)
+        lag = price_lag_charge(state, limits, root)
+    lag_now = price_lag_charge(state, limits, root)
     used, used_now = credit_used(then) + lag.credit, credit_used(now) + lag_now.credit
     others, limit = family_credit(state, account_id, delivery.option)
     if used > used_now and (0 < limits.credit_limit < used or 0 < limit < used + others):
@@ -194,15 +205,17 @@ def _judge_cash(state: State, limits: AccountLimits, delivery: _Delivery, qty: i
         return refuse(R.ACCOUNT_TYPE_NOT_ALLOWED, underlying.instrument.symbol)
     if delivery.size > 0:
         currency, cost = underlying.instrument.currency, -delivery.amount(qty)
-        worth = appraise(state, account_id, currency)
+        worth = value_account(state, account_id, currency)
         free = max(worth.cash - worth.reserved - worth.owed, 0)
         text = cash_shortfall(state, limits, _WHAT, (cost, free), currency)
         return refuse(R.INSUFFICIENT_CASH, text) if cost > free else Verdict()
     for share, bought in delivery.bought(qty):
         if -bought > (free := _unoffered(state, account_id, share)):
             return refuse(R.INSUFFICIENT_POSITION, qty_shortfall(_WHAT, share, -bought, free))
-    with supposing(state, account_id, delivery.trades(qty)):
-        lacks = any(uncovered(state, account_id, share) for share in delivery.option.delivered)
+    with assume_trades(state, account_id, delivery.trades(qty)):
+        lacks = any(
+            missing_call_cover(state, account_id, share) for share in delivery.option.delivered
+        )
         text = cover_shortfall(state, account_id, delivery.option, NO_CHANGE)
     return refuse(R.INSUFFICIENT_POSITION, text) if lacks else Verdict()
 

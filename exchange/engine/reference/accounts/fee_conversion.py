@@ -7,7 +7,7 @@ from the buyer as pays that fee, at the trade's price. So every reader of fees s
 from __future__ import annotations
 
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.risk_books import VENUE
+from exchange.engine.reference.risk.risk_state import VENUE_ACCOUNT_ID
 from exchange.engine.reference.state import State
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import FEE_OPERATOR, FeeSchedule
@@ -31,7 +31,7 @@ def convert_fee(state: State, out: Emitter, record: TradeRecord, sign: int) -> N
     reason = f"fee of trade {record.trade_id}"
     buyer = record.buy_account_id
     for asset, amount in ((pair.base_asset, -coins), (record.currency, record.buy_fee)):
-        state.risk.add_cash(VENUE, asset, -sign * amount)
+        state.risk.add_cash(VENUE_ACCOUNT_ID, asset, -sign * amount)
         state.risk.add_cash(buyer, asset, sign * amount)
         balance = state.total_cash(buyer, asset)
         out.emit(CashAdjusted(buyer, sign * amount, balance, asset, FEE_OPERATOR, reason))

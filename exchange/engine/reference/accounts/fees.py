@@ -13,7 +13,7 @@ Fees per unit and per order come on top, but except for a future no fee exceeds 
 
 from __future__ import annotations
 
-from exchange.engine.reference.risk.risk_books import RiskBooks
+from exchange.engine.reference.risk.risk_state import RiskState
 from exchange.model.enums import AssetClass, Side
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import FEE_SCALE, FIXED_FEE_DECIMALS, FeeSchedule
@@ -25,7 +25,7 @@ _BUY = Side.BUY.value
 _SELL = Side.SELL.value
 
 
-def schedule_of(risk: RiskBooks, instrument_id: int, member_id: int) -> FeeSchedule | None:
+def schedule_of(risk: RiskState, instrument_id: int, member_id: int) -> FeeSchedule | None:
     """The fees that a member pays in an instrument; None = nothing."""
     if not risk.fees:
         return None

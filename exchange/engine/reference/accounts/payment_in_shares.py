@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from exchange.engine.reference.risk.account_value.valuation import appraise, held_qty
-from exchange.engine.reference.risk.margin_requirements.offsets import weight_in, weight_of
-from exchange.engine.reference.risk.prices.marks import quoted_mark
+from exchange.engine.reference.risk.account_value.valuation import held_qty, value_account
+from exchange.engine.reference.risk.margin_requirements.offsets import (
+    delivery_weight,
+    underlying_weight,
+)
+from exchange.engine.reference.risk.prices.marks import valuation_price
 from exchange.engine.reference.state import Listing, State
 from exchange.model.money.risk import POSITION_MAX, AccountType
 from exchange.model.versions.rules_version import RULES_12
@@ -46,11 +49,11 @@ def sale_after(
         return None
     if underlying.is_future or not underlying.is_active or underlying.is_expired(state.now_ns):
         return None
-    price = quoted_mark(underlying)
+    price = valuation_price(underlying)
     value = price * underlying.scale
     if not (value and underlying.instrument.currency == currency and _is_cash(state, writer_id)):
         return None
-    freed = -(-assigned * weight_in(option, underlying) // weight_of(underlying))
+    freed = -(-assigned * delivery_weight(option, underlying) // underlying_weight(underlying))
     cover = min(freed, held_qty(state, writer_id, underlying), POSITION_MAX)
     funds = cover * value
     if _is_cash(state, holder_id):
@@ -69,6 +72,6 @@ def _is_cash(state: State, account_id: int) -> bool:
 
 def _free_cash(state: State, account_id: int, currency: str) -> int:
     """What neither payables nor written puts need. Open orders give way."""
-    worth = appraise(state, account_id, currency)
+    worth = value_account(state, account_id, currency)
     _, payable = state.risk.owed(account_id, currency)
     return worth.cash - worth.secured - payable

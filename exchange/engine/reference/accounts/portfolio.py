@@ -12,14 +12,25 @@ from collections.abc import Callable
 from typing import Any
 
 from exchange.engine.reference.accounts.withdrawable import free_cash
-from exchange.engine.reference.risk.account_value.collateral import collateral
-from exchange.engine.reference.risk.account_value.lagging_positions import lag_of
-from exchange.engine.reference.risk.account_value.valuation import appraise, leg_of, unrealised_of
-from exchange.engine.reference.risk.kill_switches.runaway_counters import measures
-from exchange.engine.reference.risk.margin_requirements.requirements import Level, margin_of
-from exchange.engine.reference.risk.prices.asset_rates import from_root, rate_of, root_of
-from exchange.engine.reference.risk.prices.marks import protection_price, quoted_mark, source_of
-from exchange.engine.reference.risk.risk_books import Holding
+from exchange.engine.reference.risk.account_value.collateral import value_collateral
+from exchange.engine.reference.risk.account_value.lagging_positions import price_lag_charge
+from exchange.engine.reference.risk.account_value.valuation import (
+    leg_of,
+    unrealised_of,
+    value_account,
+)
+from exchange.engine.reference.risk.kill_switches.runaway_counters import runaway_measures
+from exchange.engine.reference.risk.margin_requirements.position_margin import (
+    MarginLevel,
+    margin_of,
+)
+from exchange.engine.reference.risk.prices.asset_rates import asset_rate, from_root, root_currency
+from exchange.engine.reference.risk.prices.marks import (
+    protection_price,
+    valuation_price,
+    valuation_source,
+)
+from exchange.engine.reference.risk.risk_state import PositionCost
 from exchange.engine.reference.snapshot.margin_sections import guards
 from exchange.engine.reference.snapshot.risk_sections import (
     account_limits,
@@ -42,7 +53,7 @@ from exchange.engine.risk_views import (
 from exchange.model.enums import Side
 from exchange.model.money.risk import BASIS_POINTS, AccountLimits, AccountType
 
-_NO_HOLDING = Holding()
+_NO_HOLDING = PositionCost()
 
 _SETTINGS: dict[str, Callable[[State], list[Any]]] = {
     "account_limits": account_limits,
@@ -69,7 +80,7 @@ def portfolio(state: State, account_id: int) -> PortfolioView | None:
     }
     currencies |= {state.listings[x.instrument_id].instrument.base_asset for x in holdings} - {""}
     if limits.account_type == AccountType.MARGIN:
-        currencies |= {root_of(state, currency) for currency in currencies}
+        currencies |= {root_currency(state, currency) for currency in currencies}
     return PortfolioView(
         account_id,
         limits,
@@ -110,7 +121,7 @@ def risk_settings(state: State, after: RiskPlace, limit: int) -> RiskView:
 
 def _balance(state: State, limits: AccountLimits, currency: str) -> BalanceView:
     account_id = limits.account_id
-    worth = appraise(state, account_id, currency)
+    worth = value_account(state, account_id, currency)
     initial_bp, _ = limits.margins_bp()
     call = state.risk.calls.get((account_id, currency))
     reserved, equity, gross = worth.reserved, worth.equity, worth.gross
@@ -118,14 +129,14 @@ def _balance(state: State, limits: AccountLimits, currency: str) -> BalanceView:
     if limits.account_type == AccountType.CASH:
         power = max(worth.cash - reserved - worth.owed, 0)
     elif limits.account_type == AccountType.MARGIN:
-        whole = collateral(state, account_id, currency)
-        spare = whole.spare(limits) - lag_of(state, limits, currency).margin
+        whole = value_collateral(state, account_id, currency)
+        spare = whole.spare(limits) - price_lag_charge(state, limits, currency).margin
         power = max(spare, 0) * BASIS_POINTS // initial_bp
-        if root_of(state, currency) == currency:
+        if root_currency(state, currency) == currency:
             equity, gross = whole.equity, whole.gross
             initial, required = whole.initial(limits), whole.maintenance(limits)
         else:
-            power = from_root(power, rate_of(state, currency))
+            power = from_root(power, asset_rate(state, currency))
     in_perpetuals = state.in_perpetuals(account_id, currency)
     return BalanceView(
         currency,
@@ -150,7 +161,7 @@ def instrument_risk(state: State, instrument_id: int) -> InstrumentRiskView | No
     if listing is None:
         return None
     matching = listing.matching
-    prices = (quoted_mark(listing), listing.supplied)
+    prices = (valuation_price(listing), listing.supplied)
     return InstrumentRiskView(
         listing.margin,
         *prices,
@@ -158,7 +169,7 @@ def instrument_risk(state: State, instrument_id: int) -> InstrumentRiskView | No
         matching.band,
         matching.is_ipo,
         listing.guard.valuation,
-        *source_of(listing),
+        *valuation_source(listing),
         protection_price(listing, Side.SELL),
         protection_price(listing, Side.BUY),
     )
@@ -167,7 +178,9 @@ def instrument_risk(state: State, instrument_id: int) -> InstrumentRiskView | No
 def runaway(state: State) -> list[RunawayView]:
     """All runaway limits with the figures of their last window."""
     return [
-        RunawayView(guard.counts.limits, guard.counts.window_end_ns, *measures(state, guard))
+        RunawayView(
+            guard.counts.limits, guard.counts.window_end_ns, *runaway_measures(state, guard)
+        )
         for guard in guards(state)
     ]
 
@@ -180,7 +193,9 @@ def _margins(state: State, limits: AccountLimits, listing: Listing) -> tuple[int
     ):
         return 0, 0
     leg = leg_of(state, limits.account_id, listing)
-    return margin_of(limits, leg, Level.INITIAL), margin_of(limits, leg, Level.MAINTENANCE)
+    return margin_of(limits, leg, MarginLevel.INITIAL), margin_of(
+        limits, leg, MarginLevel.MAINTENANCE
+    )
 
 
 def _holdings(state: State, limits: AccountLimits) -> list[HoldingView]:
@@ -199,7 +214,7 @@ def _holdings(state: State, limits: AccountLimits) -> list[HoldingView]:
                 held.cost,
                 held.realised,
                 unrealised_of(state, account_id, instrument_id),
-                quoted_mark(state.listings[instrument_id]),
+                valuation_price(state.listings[instrument_id]),
                 exposure.buy_qty,
                 exposure.sell_qty,
                 *_margins(state, limits, state.listings[instrument_id]),

@@ -40,8 +40,11 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
 from exchange.engine.reference.risk.account_limits.limits_in_force import position_limit
 from exchange.engine.reference.risk.account_value.valuation import open_quantities
-from exchange.engine.reference.risk.kill_switches.runaway_counters import set_aside, take_back
-from exchange.engine.reference.risk.margin_calls.sweep import expire_supplied, schedule_sweep
+from exchange.engine.reference.risk.kill_switches.runaway_counters import (
+    remove_from_runaway_pnl,
+    restore_to_runaway_pnl,
+)
+from exchange.engine.reference.risk.margin_calls.sweep_timer import expire_supplied, schedule_sweep
 from exchange.engine.reference.risk.prices.price_guard import convert_guard
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, CancelReason, HaltScope, Phase
@@ -130,7 +133,7 @@ def split_holdings(state: State, out: Emitter, command: SplitInstrument) -> None
     listing = state.listings[instrument_id]
     owners = [owner for owner in sorted(state.positions) if instrument_id in state.positions[owner]]
     former, former_last = listing.instrument.reference_price, listing.last_price
-    price, aside = _price_in_lieu(state, listing), set_aside(state, listing)
+    price, aside = _price_in_lieu(state, listing), remove_from_runaway_pnl(state, listing)
     reference = _price_after(listing, command, former)
     if former_last:
         listing.last_price = max(_kept(listing, command, former_last), listing.instrument.tick_size)
@@ -156,7 +159,7 @@ def split_holdings(state: State, out: Emitter, command: SplitInstrument) -> None
         option.option_state.split_num, option.option_state.split_den = _ratio_after(option, command)
     expire_supplied(state, out, instrument_id)
     convert_guard(state, out, listing, convert(listing.guard.valuation.price), convert)
-    take_back(listing, aside, ratio)
+    restore_to_runaway_pnl(listing, aside, ratio)
     schedule_sweep(state)
     _hold_options(state, out, listing, command)
 

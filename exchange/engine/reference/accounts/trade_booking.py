@@ -27,8 +27,8 @@ from exchange.engine.reference.perpetuals.booking import (
 from exchange.engine.reference.perpetuals.pools import position_of
 from exchange.engine.reference.risk.account_limits.day_trades import count_day_trades
 from exchange.engine.reference.risk.kill_switches.runaway_counters import count_execution
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
-from exchange.engine.reference.risk.risk_books import VENUE
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
+from exchange.engine.reference.risk.risk_state import VENUE_ACCOUNT_ID
 from exchange.engine.reference.state import Listing, State
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.enums import AssetClass
@@ -133,7 +133,7 @@ def _book_perpetual(
         key, position = (order.account_id, record.instrument_id), position_of(state, order)
         if realised := trade_position(state, position, qty, record.price):
             out.emit(VariationSettled(*key, record.price, 0, realised, record.currency))
-        state.risk.add_cash(VENUE, record.currency, fee)
+        state.risk.add_cash(VENUE_ACCOUNT_ID, record.currency, fee)
         book_fill(state, out, position, Fill(qty, record.price, realised, fee))
         return realised
 
@@ -193,7 +193,7 @@ def pay_fees(state: State, record: TradeRecord, sign: int) -> None:
     risk, currency = state.risk, record.currency
     risk.add_cash(record.buy_account_id, currency, -sign * record.buy_fee)
     risk.add_cash(record.sell_account_id, currency, -sign * record.sell_fee)
-    risk.add_cash(VENUE, currency, sign * (record.buy_fee + record.sell_fee))
+    risk.add_cash(VENUE_ACCOUNT_ID, currency, sign * (record.buy_fee + record.sell_fee))
 
 
 def pay_variation(

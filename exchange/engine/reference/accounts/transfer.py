@@ -19,7 +19,7 @@ from exchange.engine.reference.perpetuals.transfers import (
     fits_side,
     settle_flat_pools,
 )
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
 from exchange.engine.reference.risk.order_checks.order_holds import (
     held_order,
     held_order_id,

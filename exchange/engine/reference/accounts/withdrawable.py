@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from exchange.engine.reference.accounts.commissions import commission_reserve
-from exchange.engine.reference.risk.account_value.collateral import collateral, owes_elsewhere
-from exchange.engine.reference.risk.account_value.lagging_positions import lag_of
+from exchange.engine.reference.risk.account_value.collateral import (
+    has_deficit_elsewhere,
+    value_collateral,
+)
+from exchange.engine.reference.risk.account_value.lagging_positions import price_lag_charge
 from exchange.engine.reference.risk.account_value.stale_positions import stale_margin
-from exchange.engine.reference.risk.account_value.valuation import Worth, appraise
+from exchange.engine.reference.risk.account_value.valuation import AccountValuation, value_account
 from exchange.engine.reference.risk.order_checks.order_holds import is_frozen
-from exchange.engine.reference.risk.prices.asset_rates import asset_links, from_root, rate_of
+from exchange.engine.reference.risk.prices.asset_rates import asset_links, asset_rate, from_root
 from exchange.engine.reference.risk.prices.lending_price import RateRange
 from exchange.engine.reference.state import State
 from exchange.model.money.risk import AccountLimits, AccountType
@@ -23,11 +26,11 @@ def free_cash(state: State, account_id: int, currency: str) -> int:
     than the balance less what it has to pay. Neither has any while it owes in another currency. Any
     other: the balance, less what it has to pay.
     """
-    if is_frozen(state, account_id) or owes_elsewhere(state, account_id, currency):
+    if is_frozen(state, account_id) or has_deficit_elsewhere(state, account_id, currency):
         return 0
     limits = state.risk.account_limits.get(account_id)
     account_type = limits.account_type if limits else 0
-    worth = appraise(state, account_id, currency)
+    worth = value_account(state, account_id, currency)
     free = worth.cash - state.risk.owed(account_id, currency)[1]
     if account_type == AccountType.CASH:
         free = min(worth.cash - worth.reserved - worth.owed, worth.equity)
@@ -39,13 +42,15 @@ def free_cash(state: State, account_id: int, currency: str) -> int:
     return max(min(free, worth.cash - hold), 0)
 
 
-def _free_on_margin(state: State, limits: AccountLimits, currency: str, worth: Worth) -> int:
-    whole = collateral(state, limits.account_id, currency)
+def _free_on_margin(
+    state: State, limits: AccountLimits, currency: str, worth: AccountValuation
+) -> int:
+    whole = value_collateral(state, limits.account_id, currency)
     spare = whole.spare(limits) - stale_margin(state, limits, currency)
-    spare -= lag_of(state, limits, currency).margin
+    spare -= price_lag_charge(state, limits, currency).margin
     if currency not in asset_links(state):
         return min(worth.cash, spare)
-    own, rate = min(worth.cash, worth.equity) - worth.outgoing, rate_of(state, currency)
+    own, rate = min(worth.cash, worth.equity) - worth.outgoing, asset_rate(state, currency)
     if not whole.initial(limits) or (not rate and spare >= 0):
         return own
     return min(own, from_root(spare, RateRange(state, currency).highest(rate)))

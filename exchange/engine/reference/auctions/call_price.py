@@ -9,18 +9,25 @@ from exchange.engine.reference.auctions.calls import (
     market_reach,
     uncross_within,
 )
-from exchange.engine.reference.book.availability import is_in_reach
-from exchange.engine.reference.book.followers import is_market_stop
+from exchange.engine.reference.book.band_followers import is_market_stop
+from exchange.engine.reference.book.executable_qty import is_in_reach
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.trading_reference import call_collar, has_moving_band
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.further_reach import FurtherReach
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.risk.account_value.collateral import collateral
-from exchange.engine.reference.risk.account_value.stale_positions import is_exit
-from exchange.engine.reference.risk.account_value.valuation import Change, priced_at
-from exchange.engine.reference.risk.order_checks.price_protection import Reach, beyond
-from exchange.engine.reference.risk.prices.marks import anchor_of, quoted_mark, width_at
+from exchange.engine.reference.risk.account_value.collateral import value_collateral
+from exchange.engine.reference.risk.account_value.stale_positions import is_exit_order
+from exchange.engine.reference.risk.account_value.valuation import ExposureChange, assume_mark
+from exchange.engine.reference.risk.order_checks.price_protection import (
+    OrderProtection,
+    collar_limit,
+)
+from exchange.engine.reference.risk.prices.marks import (
+    collar_reference,
+    protection_width,
+    valuation_price,
+)
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason
 from exchange.model.market.band import Band
@@ -33,7 +40,7 @@ def price_call(state: State, listing: Listing, *, is_final: bool) -> tuple[Uncro
     if state.rules_version < RULES_12 or listing.perpetual:
         return found, True
     reach = market_reach(state, listing, found, is_final=is_final)
-    extended: list[tuple[Order, Reach]] = []
+    extended: list[tuple[Order, OrderProtection]] = []
     if reach != NO_REACH:
         found = uncross_within(state, listing, reach)
         if not _extend_to(state, listing, found.price, reach, extended):
@@ -51,14 +58,18 @@ def price_call(state: State, listing: Listing, *, is_final: bool) -> tuple[Uncro
 
 
 def _extend_to(
-    state: State, listing: Listing, price: int, reach: Band, extended: list[tuple[Order, Reach]]
+    state: State,
+    listing: Listing,
+    price: int,
+    reach: Band,
+    extended: list[tuple[Order, OrderProtection]],
 ) -> bool:
     """Let market orders reach a price, and note their former reach; say whether all could."""
     funds, is_complete = FurtherReach(state, listing, price), True
     for order in _short_of(listing, price, reach):
         if _fits_collar(state, listing, order, price) and funds.is_funded(order):
-            extended.append((order, Reach(order.worst_price, order.cap_price)))
-            _set_reach(state, listing, order, Reach(max(order.worst_price, price), price))
+            extended.append((order, OrderProtection(order.worst_price, order.cap_price)))
+            _set_reach(state, listing, order, OrderProtection(max(order.worst_price, price), price))
         else:
             is_complete = False
     return is_complete
@@ -70,23 +81,23 @@ def cancel_unfunded_sales(state: State, out: Emitter, listing: Listing, price: i
     Market orders, and limits more than a width below, were checked at a lower price.
     The last in the queue go first.
     """
-    mark = quoted_mark(listing)
+    mark = valuation_price(listing)
     if state.rules_version < RULES_12 or listing.perpetual or price <= mark:
         return False
     sales, has_canceled = list(listing.book.asks.market.values()), False
     for level in listing.book.asks.best_first():
-        if price - max(level.price, mark) <= width_at(listing, mark):
+        if price - max(level.price, mark) <= protection_width(listing, mark):
             break
         sales += [*level.queue.values(), *level.dark.values()]
     for order in reversed(sales):
         owner = order.account_id
         if not order.is_resting or owner not in state.risk.margin_accounts:
             continue
-        unchanged = Change(order.instrument_id, order.side, 0, 0)
-        if is_exit(state, owner, unchanged, order.leaves_qty):
+        unchanged = ExposureChange(order.instrument_id, order.side, 0, 0)
+        if is_exit_order(state, owner, unchanged, order.leaves_qty):
             continue
-        with priced_at(listing, price):
-            worth = collateral(state, owner, listing.instrument.currency)
+        with assume_mark(listing, price):
+            worth = value_collateral(state, owner, listing.instrument.currency)
         if worth.spare(state.risk.account_limits[owner]) < 0:
             cancel(state, out, order, CancelReason.UNFUNDED)
             has_canceled = True
@@ -108,12 +119,12 @@ def _fits_collar(state: State, listing: Listing, order: Order, price: int) -> bo
     limits = state.risk.account_limits.get(order.account_id)
     if limits is None or not limits.collar_bp or is_market_stop(order):
         return True
-    anchor = anchor_of(listing)
-    end = beyond(order.side, anchor, limits.collar_bp)
+    anchor = collar_reference(listing)
+    end = collar_limit(order.side, anchor, limits.collar_bp)
     return anchor > 0 and is_in_reach(order.side, end, price)
 
 
-def _set_reach(state: State, listing: Listing, order: Order, reach: Reach) -> None:
+def _set_reach(state: State, listing: Listing, order: Order, reach: OrderProtection) -> None:
     """The order keeps its place among the market orders."""
     side = listing.book.side(order.side)
     side.gather_market(order, -order.leaves_qty)

@@ -27,8 +27,11 @@ from exchange.engine.reference.control.trading_reference import (
     trading_reference,
 )
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.prices.confirming_volume import is_broad, is_confirming
-from exchange.engine.reference.risk.prices.marks import mark_of, width_around
+from exchange.engine.reference.risk.prices.confirming_volume import (
+    auction_confirms_price,
+    is_confirming_volume,
+)
+from exchange.engine.reference.risk.prices.marks import last_or_reference_price, protection_range
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Phase
 from exchange.model.market.auction_event import AuctionExtended, Indicative
@@ -93,9 +96,9 @@ def draw_random_end(state: State, listing: Listing) -> None:
 def lone_reach(state: State, listing: Listing) -> Band:
     """How far market orders go where no limits cross. Beyond that, an order is a stub quote."""
     price = protected_price(listing)
-    last = mark_of(listing) or price
+    last = last_or_reference_price(listing) or price
     nearer = max(price // 2, min(last, 2 * price))
-    if nearer != last and not is_confirming(state, listing, listing.discovery.doubt_qty):
+    if nearer != last and not is_confirming_volume(state, listing, listing.discovery.doubt_qty):
         last = nearer
     low, high = sorted((price, last))
     return Band(low // 2, min(2 * high, PRICE_MAX)) if price else NO_REACH
@@ -115,7 +118,7 @@ def market_reach(state: State, listing: Listing, plain: Uncross, *, is_final: bo
         return NO_REACH
     reach = _reach_by_book(state, listing, plain, is_final=is_final)
     supplied = listing.supplied.mark.mark_price
-    return _narrowed(reach, width_around(listing, supplied)) if supplied else reach
+    return _narrowed(reach, protection_range(listing, supplied)) if supplied else reach
 
 
 def _reach_by_book(state: State, listing: Listing, plain: Uncross, *, is_final: bool) -> Band:
@@ -123,15 +126,19 @@ def _reach_by_book(state: State, listing: Listing, plain: Uncross, *, is_final: 
     bid, ask = (best_call_limit(side) for side in (book.bids, book.asks))
     is_pause = listing.phase == Phase.VOLATILITY_AUCTION
     if plain.volume and 0 < ask <= bid:
-        near = width_around(listing, plain.price)
+        near = protection_range(listing, plain.price)
         leads = plain.volume * LEAD_RATIO >= max(book.bids.market_qty, book.asks.market_qty)
         if listing.discovery.is_unbanded:
             return near
         if not is_final:
             is_far = not lone.holds(plain.price)
-            goes_far = is_far and leads and is_confirming(state, listing, plain.volume)
+            goes_far = is_far and leads and is_confirming_volume(state, listing, plain.volume)
             return near if goes_far else _narrowed(near, lone)
-        if leads and not is_pause and is_broad(state, listing, plain.price, plain.volume):
+        if (
+            leads
+            and not is_pause
+            and auction_confirms_price(state, listing, plain.price, plain.volume)
+        ):
             is_scheduled = listing.session.call_length_ns or listing.session.schedule
             is_unattended = is_scheduled and listing.phase == Phase.CLOSING_AUCTION
             return _narrowed(near, call_collar(state, listing)) if is_unattended else near
@@ -172,7 +179,7 @@ def uncross_within(state: State, listing: Listing, reach: Band) -> Uncross:
     found = find_uncross(
         *curves,
         market,
-        mark_of(listing),
+        last_or_reference_price(listing),
         listing.static_band(),
         on_tick_table=listing.instrument.on_tick_table if state.rules_version >= RULES_9 else None,
         follows_surplus=state.rules_version >= RULES_10,

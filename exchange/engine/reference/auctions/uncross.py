@@ -28,20 +28,20 @@ from typing import NamedTuple
 
 from exchange.engine.reference.auctions.auction import Uncross
 from exchange.engine.reference.auctions.overlap import second_of_pairs
-from exchange.engine.reference.book.availability import bound_of, is_in_reach
-from exchange.engine.reference.book.followers import (
+from exchange.engine.reference.book.band_followers import (
     is_market_stop,
     on_passive_tick,
     restate_at_band,
 )
+from exchange.engine.reference.book.executable_qty import bound_of, is_in_reach
 from exchange.engine.reference.book.matching import match
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.order_book import Book, BookSide, Level
 from exchange.engine.reference.book.self_trade import is_prevented, prevent_self_trade
-from exchange.engine.reference.book.trade import NO_AGGRESSOR, Print, execute
+from exchange.engine.reference.book.trade import NO_AGGRESSOR, MatchedTrade, execute
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.risk.prices.price_guard import take_auction
+from exchange.engine.reference.risk.prices.price_guard import follow_auction_price
 from exchange.engine.reference.state import Listing, State, is_parked
 from exchange.model.enums import CancelReason, OrdType, Phase, Side, StpMode, TimeInForce
 from exchange.model.event import Restated
@@ -53,7 +53,7 @@ _BUY = Side.BUY.value
 _CONTINUOUS = Phase.CONTINUOUS.value
 
 
-class Group(NamedTuple):
+class PairingGroup(NamedTuple):
     """The self-trade and OCO identity that decides whom an order may meet in an auction.
 
     `linked_id` is the order's own id, if it is in an OCO.
@@ -84,7 +84,7 @@ def uncross(state: State, out: Emitter, listing: Listing, found: Uncross) -> int
         )
     )
     if volume:
-        take_auction(state, out, listing, found.price, volume)
+        follow_auction_price(state, out, listing, found.price, volume)
     _settle_leftovers(state, out, listing, found.price)
     return volume
 
@@ -169,7 +169,7 @@ def _allocate(state: State, out: Emitter, listing: Listing, price: int) -> int:
     for buy in buys:
         while buy.leaves_qty and (sell := sellers.best_for(buy)) is not None:
             qty = min(buy.leaves_qty, sell.leaves_qty)
-            execute(state, out, Print(buy, sell, price, qty, NO_AGGRESSOR))
+            execute(state, out, MatchedTrade(buy, sell, price, qty, NO_AGGRESSOR))
             volume += qty
     return volume
 
@@ -185,13 +185,13 @@ def _in_priority(side: BookSide, price: int) -> Iterator[Order]:
         yield from (order for order in _queue(level) if order.is_auctioned())
 
 
-def _group(order: Order) -> Group:
+def _group(order: Order) -> PairingGroup:
     linked_id = order.order_id if order.linked_id else 0
     allows = order.stp == StpMode.ALLOW
-    return Group(order.owner, allows, order.terms.stp_group, linked_id)
+    return PairingGroup(order.owner, allows, order.terms.stp_group, linked_id)
 
 
-def _are_own(buy: Order, buyer: Group, seller: Group) -> bool:
+def _are_own(buy: Order, buyer: PairingGroup, seller: PairingGroup) -> bool:
     if buyer.owner != seller.owner:
         return False
     if seller.linked_id and buy.linked_id == seller.linked_id:
@@ -199,7 +199,7 @@ def _are_own(buy: Order, buyer: Group, seller: Group) -> bool:
     return _prevents(buyer, seller) or _prevents(seller, buyer)
 
 
-def _prevents(one: Group, other: Group) -> bool:
+def _prevents(one: PairingGroup, other: PairingGroup) -> bool:
     return not one.allows and one.stp_group in (0, other.stp_group)
 
 
@@ -207,7 +207,7 @@ class _Sellers:
     """An auction's sell orders in priority order, indexed by who may buy from them."""
 
     def __init__(self, orders: list[Order]) -> None:
-        self._queues: dict[Group, deque[tuple[int, Order]]] = {}
+        self._queues: dict[PairingGroup, deque[tuple[int, Order]]] = {}
         for rank, order in enumerate(orders):
             self._queues.setdefault(_group(order), deque()).append((rank, order))
         self._heads = [(queue[0][0], group) for group, queue in self._queues.items()]

@@ -6,7 +6,7 @@ acts as an incoming order, oldest first. Each attempt examines a bounded number 
 
 from __future__ import annotations
 
-from exchange.engine.reference.book.availability import executable_qty
+from exchange.engine.reference.book.executable_qty import executable_qty
 from exchange.engine.reference.book.matching import match
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.stale_orders import drop_crossing_orders

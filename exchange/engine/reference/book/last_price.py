@@ -14,7 +14,7 @@ from exchange.engine.reference.book.late_trades import revise_late_trade
 from exchange.engine.reference.book.trade import NO_AGGRESSOR
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.stops import take_back_print
-from exchange.engine.reference.risk.prices.latest_prices import take_back_far_trade
+from exchange.engine.reference.risk.prices.latest_prices import reverse_far_trade
 from exchange.engine.reference.state import Listing, State
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.enums import Phase
@@ -39,7 +39,7 @@ def revise_last_price(
     is_of_extended_hours = 0 < listing.hours.extended_from <= record.trade_id
     if not is_of_extended_hours:
         revise_late_trade(session.late, record.trade_id, former, revised)
-    take_back_far_trade(listing, former_price, former_qty)
+    reverse_far_trade(listing, former_price, former_qty)
     was_last_trade = (listing.last_price, listing.last_qty) == former
     if was_last_trade:
         _reset_last_price(state, listing, record)

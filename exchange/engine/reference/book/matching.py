@@ -13,7 +13,7 @@ circuit breaker looks at the lowest price once the order has finished (R7.3).
 
 from __future__ import annotations
 
-from exchange.engine.reference.book.availability import (
+from exchange.engine.reference.book.executable_qty import (
     approach_of,
     bound_of,
     executable_qty,
@@ -22,12 +22,12 @@ from exchange.engine.reference.book.availability import (
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.pro_rata import share_level
 from exchange.engine.reference.book.self_trade import is_prevented, prevent_self_trade
-from exchange.engine.reference.book.trade import Print, execute
+from exchange.engine.reference.book.trade import MatchedTrade, execute
 from exchange.engine.reference.control.bands import interrupt, interrupts
 from exchange.engine.reference.control.breaker import watch_decline
 from exchange.engine.reference.control.trading_reference import call_edge
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.prices.marks import protection_price, quoted_mark
+from exchange.engine.reference.risk.prices.marks import protection_price, valuation_price
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Allocation, OrderFlag, OrdType, Phase, Side, TimeInForce
 from exchange.model.versions.rules_version import RULES_12
@@ -75,7 +75,7 @@ def match(state: State, out: Emitter, listing: Listing, incoming: Order) -> None
         if has_interrupted:
             break
         if not is_in_reach(incoming.side, edge, price):
-            interrupt(state, out, listing, (price, quoted_mark(listing)), "price protection")
+            interrupt(state, out, listing, (price, valuation_price(listing)), "price protection")
             break
         lowest_price = min(lowest_price or price, price)
         if is_pro_rata and resting.price != shared_price:
@@ -85,7 +85,7 @@ def match(state: State, out: Emitter, listing: Listing, incoming: Order) -> None
                 continue
         buy, sell = (incoming, resting) if is_buy else (resting, incoming)
         trade_qty = min(qty, resting.meets_qty())
-        execute(state, out, Print(buy, sell, price, trade_qty, incoming.side))
+        execute(state, out, MatchedTrade(buy, sell, price, trade_qty, incoming.side))
     if lowest_price:
         watch_decline(state, out, listing, lowest_price)
 

@@ -44,7 +44,7 @@ class Order(msgspec.Struct, gc=False, eq=False):
         cap_price: the protection price: how far an order without a limit may execute, and a peg
             may move; 0 = no bound (R8.7).
         is_day_trade: whether one of its executions today counted as a day trade (`day_trades.py`).
-        held_qty, held_value: the quantity and value reserved for it now (`exposure.py`).
+        held_qty, held_value: the quantity and value reserved for it now (`reservations.py`).
         budget: the most that `cum_notional` of a market buy may reach, 0 = no limit. An order with
             a budget never rests.
         parent_id: the entry whose fills this bracket exit still follows, else 0.

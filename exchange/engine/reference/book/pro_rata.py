@@ -5,7 +5,7 @@ from __future__ import annotations
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.order_book import Level
 from exchange.engine.reference.book.self_trade import is_prevented
-from exchange.engine.reference.book.trade import Print, execute
+from exchange.engine.reference.book.trade import MatchedTrade, execute
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import OrderFlag, Phase, Side, TimeInForce
@@ -57,7 +57,7 @@ def share_level(state: State, out: Emitter, incoming: Order, level: Level, qty: 
         trade_qty = min(share, order.meets_qty(), incoming.leaves_qty)
         if trade_qty:
             buy, sell = (incoming, order) if incoming.side == Side.BUY else (order, incoming)
-            execute(state, out, Print(buy, sell, level.price, trade_qty, incoming.side))
+            execute(state, out, MatchedTrade(buy, sell, level.price, trade_qty, incoming.side))
     return incoming.cum_qty > filled_before
 
 
@@ -95,7 +95,7 @@ def _allocate(listing: Listing, orders: list[Order], qty: int) -> list[int]:
 
 
 def _must_fill(order: Order) -> bool:
-    """Whether a dry run has promised the order a certain quantity (`availability.py`)."""
+    """Whether a dry run has promised the order a certain quantity (`executable_qty.py`)."""
     is_whole = order.time_in_force == TimeInForce.FOK or order.flags & OrderFlag.ALL_OR_NONE
     return bool(is_whole or order.terms.min_qty)
 

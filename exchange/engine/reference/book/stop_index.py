@@ -33,7 +33,7 @@ def waits_for_rise(order: Order) -> bool:
     return (order.side == _BUY) != (order.ord_type in IF_TOUCHED)
 
 
-class Triggered(NamedTuple):
+class TriggeredStop(NamedTuple):
     """A triggered stop order that waits for its release. These sort in release order (R4.7).
 
     `passed` is the distance by which the command's trades passed the stop price. It is negated, so
@@ -104,7 +104,7 @@ class StopIndex:
         self._trailing_buys: SortedList = SortedList()
         self._trailing_sells: SortedList = SortedList()
         # Under which prices each stop is listed, so that it can be removed.
-        self._keys: dict[int, tuple[int, int | None] | Triggered] = {}
+        self._keys: dict[int, tuple[int, int | None] | TriggeredStop] = {}
 
     def add(self, order: Order, tick_size: int) -> None:
         """Begin to watch a waiting stop."""
@@ -119,7 +119,7 @@ class StopIndex:
             trailing = self._trailing_buys if order.side == _BUY else self._trailing_sells
             trailing.add((moves_at, order_id))
 
-    def add_triggered(self, order: Order, triggered: Triggered) -> None:
+    def add_triggered(self, order: Order, triggered: TriggeredStop) -> None:
         """Queue a triggered stop for its release."""
         self.orders[order.order_id] = order
         self._keys[order.order_id] = triggered
@@ -131,7 +131,7 @@ class StopIndex:
         if self.orders.pop(order_id, None) is None:
             return
         key = self._keys.pop(order_id)
-        if isinstance(key, Triggered):
+        if isinstance(key, TriggeredStop):
             self.triggered.remove(key)
             return
         stop_price, moves_at = key
@@ -143,7 +143,7 @@ class StopIndex:
 
     def is_triggered(self, order: Order) -> bool:
         """Whether a stop waits only for its release."""
-        return isinstance(self._keys.get(order.order_id), Triggered)
+        return isinstance(self._keys.get(order.order_id), TriggeredStop)
 
     def reached_by(self, price: int, source: int) -> list[Order]:
         """The waiting stops that a price from one source reaches."""

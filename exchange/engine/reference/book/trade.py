@@ -18,7 +18,7 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.reduce_only import trim
 from exchange.engine.reference.orders.removal import cancel
-from exchange.engine.reference.risk.prices.latest_prices import weigh_trade
+from exchange.engine.reference.risk.prices.latest_prices import record_price_evidence
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, OrdStatus
 from exchange.model.event import Restated
@@ -35,7 +35,7 @@ _TIME = 0
 _PRICE = 1
 
 
-class Print(NamedTuple):
+class MatchedTrade(NamedTuple):
     """A match between a buy and a sell order that is about to be executed.
 
     `aggressor` is the side of the incoming order, or NO_AGGRESSOR.
@@ -48,7 +48,7 @@ class Print(NamedTuple):
     aggressor: int
 
 
-def execute(state: State, out: Emitter, trade: Print) -> None:
+def execute(state: State, out: Emitter, trade: MatchedTrade) -> None:
     """Execute a trade. A filled order leaves its queue and the indexes.
 
     A trade in the dark book is booked like any other, but sets no price: the last price, stops, the
@@ -70,7 +70,7 @@ def execute(state: State, out: Emitter, trade: Print) -> None:
     if not is_dark(buy.flags):
         listing.record_print(price, qty)
         state.note_price(listing, price)
-        weigh_trade(state, listing, price, qty)
+        record_price_evidence(state, listing, price, qty)
         if not listing.hours.extended_from:
             least_qty = listing.session.rules.min_closing_qty
             note_late_trade(listing.session.late, state.now_ns, trade_id, (price, qty), least_qty)

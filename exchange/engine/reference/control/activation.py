@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from exchange.engine.reference.book.followers import adopt_held_stops
+from exchange.engine.reference.book.band_followers import adopt_held_stops
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.deliverables import link_extras
 from exchange.engine.reference.control.inherited_copies import adopt_sub_accounts
@@ -12,8 +12,8 @@ from exchange.engine.reference.fences.raising import follow_fences
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
 from exchange.engine.reference.retirement.retire import start_retiring
 from exchange.engine.reference.risk.account_limits.limits_in_force import derive_all_limits
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
-from exchange.engine.reference.risk.prices.price_guard import follow_edition
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
+from exchange.engine.reference.risk.prices.price_guard import reapply_default_protection
 from exchange.engine.reference.state import State
 from exchange.model.reject import RejectReason
 from exchange.model.versions.rules_version import (
@@ -49,7 +49,7 @@ def _activate(state: State, out: Emitter, command: ActivateRules) -> None:
     previous = state.rules_version
     out.emit(RulesActivated(command.version, previous))
     _convert(state, command.version)
-    follow_edition(state, out)
+    reapply_default_protection(state, out)
     if command.version >= RULES_11:
         derive_all_limits(state)
     if previous < RULES_11 <= command.version:

@@ -18,7 +18,7 @@ from exchange.engine.reference.control.phase_change import BY_ENGINE, forget_reo
 from exchange.engine.reference.control.phase_table import OPEN_PHASES
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.edition import trades_by_edition
+from exchange.engine.reference.risk.edition import has_trading_edition
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import BreakerScope, HaltScope, InstrumentStatus, Phase
 from exchange.model.market.auction_event import BreakerTripped
@@ -108,7 +108,7 @@ def _halt(state: State, out: Emitter, listing: Listing, tripped: BreakerTripped)
     state.note_halt(listing)
     if reopen_ns:
         call_ns = session.rules.volatility_call_ns
-        if reopen_ns - call_ns > state.now_ns and trades_by_edition(state, COLLECTING_EDITIONS):
+        if reopen_ns - call_ns > state.now_ns and has_trading_edition(state, COLLECTING_EDITIONS):
             reopen_ns -= call_ns  # the reopening call is the last part of the halt
         session.reopen_ns = reopen_ns
         state.timers.add(reopen_ns, TimerKind.REOPENING, instrument_id)

@@ -15,8 +15,8 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import expire
 from exchange.engine.reference.retirement.retire import begin_trading_day
-from exchange.engine.reference.risk.margin_calls.margin import settle_variation
-from exchange.engine.reference.risk.prices.settlement_price import close_valuation
+from exchange.engine.reference.risk.margin_calls.calls_and_variation_margin import settle_variation
+from exchange.engine.reference.risk.prices.settlement_price import close_valuation_day
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, InstrumentStatus, TimeInForce
 from exchange.model.event import InstrumentChanged, TradingDayChanged
@@ -61,7 +61,7 @@ def roll_over(state: State, out: Emitter, listing: Listing) -> None:
 def _take_over_closing_price(state: State, out: Emitter, listing: Listing) -> None:
     # A midpoint trade may lie between two ticks; the reference price is on one.
     instrument = listing.instrument
-    price = close_valuation(state, out, listing) // instrument.tick_size * instrument.tick_size
+    price = close_valuation_day(state, out, listing) // instrument.tick_size * instrument.tick_size
     if price in (0, instrument.reference_price) or instrument.status != InstrumentStatus.ACTIVE:
         return
     listing.instrument = msgspec.structs.replace(instrument, reference_price=price)

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from exchange.engine.reference.control.sub_accounts import link_account
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.account_limits.limits import set_account_limits
-from exchange.engine.reference.risk.account_limits.restrict import unrestrict
-from exchange.engine.reference.risk.kill_switches.killswitch import release
-from exchange.engine.reference.risk.kill_switches.runaway import set_runaway_limits
+from exchange.engine.reference.risk.account_limits.limit_commands import set_account_limits
+from exchange.engine.reference.risk.account_limits.restricted_list import unrestrict
+from exchange.engine.reference.risk.kill_switches.killswitch import release_kill_switch
+from exchange.engine.reference.risk.kill_switches.runaway_limits import set_runaway_limits
 from exchange.engine.reference.state import State
 from exchange.model.command import ReleaseKillSwitch
 from exchange.model.enums import KillScope, Standing
@@ -67,7 +67,7 @@ def _drop_stops(state: State, out: Emitter, account: Account) -> None:
         out.emit(AccountChanged(0, state.accounts[account.account_id]))
     are_killed = all((_ACCOUNT, x) in state.kill_switches for x in both)
     if are_killed and _is_copy(state, f"killed/{name}"):
-        release(state, out, ReleaseKillSwitch(_ACCOUNT, account.account_id, *_BY))
+        release_kill_switch(state, out, ReleaseKillSwitch(_ACCOUNT, account.account_id, *_BY))
 
 
 def _drop_runaway_limits(state: State, out: Emitter, account: Account) -> None:

@@ -14,8 +14,8 @@ from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.fences.raising import note_expiry
 from exchange.engine.reference.orders.removal import cancel, expire
-from exchange.engine.reference.risk.margin_calls.sweep import expire_supplied
-from exchange.engine.reference.risk.prices.marks import mark_of
+from exchange.engine.reference.risk.margin_calls.sweep_timer import expire_supplied
+from exchange.engine.reference.risk.prices.marks import last_or_reference_price
 from exchange.engine.reference.risk.prices.price_guard import restart_guard
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, CancelReason, OrderFlag, PegType, Phase, TrailUnit
@@ -123,7 +123,7 @@ def _follow_prices(
         listing.option_state.kept_quote = 0
         expire_supplied(state, out, number)
         named = instrument.reference_price if is_repriced else 0
-        restart_guard(state, out, listing, named or mark_of(listing))
+        restart_guard(state, out, listing, named or last_or_reference_price(listing))
     restart_band(listing)
 
 

@@ -12,7 +12,7 @@ from exchange.engine.reference.control.phase_change import stop_call_timers
 from exchange.engine.reference.control.price_bands import restart_band
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.prices.marks import mark_of
+from exchange.engine.reference.risk.prices.marks import last_or_reference_price
 from exchange.engine.reference.risk.prices.price_guard import restart_guard
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Allocation, Phase
@@ -79,7 +79,7 @@ def _set_ipo(state: State, out: Emitter, command: SetIpo) -> None:
         begin_call(state, out, listing, Phase.OPENING_AUCTION, (command.operator, "IPO"))
     elif listing.phase == Phase.OPENING_AUCTION:
         move_on(state, out, listing, Phase.CONTINUOUS, (command.operator, "IPO released"))
-        restart_guard(state, out, listing, mark_of(listing))
+        restart_guard(state, out, listing, last_or_reference_price(listing))
         _take_first_price(out, listing)
     listing.discovery.is_unbanded &= command.collecting
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.phase_table import NOT_REFUSED, refuse_new_in
-from exchange.engine.reference.risk.edition import trades_by_edition
+from exchange.engine.reference.risk.edition import has_trading_edition
 from exchange.engine.reference.state import Listing, State, awaits_regular_hours, is_parked
 from exchange.model.command import NewOrder
 from exchange.model.enums import HaltScope, OrderFlag, Phase, TimeInForce
@@ -23,7 +23,7 @@ REGULAR_HOURS_DETAIL = (
 def entry_phase(state: State, listing: Listing) -> int:
     """The phase whose orders an instrument takes: in a halt, that in which it will reopen."""
     session = listing.session
-    if listing.phase != Phase.HALTED or not trades_by_edition(state, COLLECTING_EDITIONS):
+    if listing.phase != Phase.HALTED or not has_trading_edition(state, COLLECTING_EDITIONS):
         return listing.phase
     holds = session.holds
     for share in listing.delivered:

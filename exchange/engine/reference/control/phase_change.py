@@ -14,8 +14,8 @@ from exchange.engine.reference.control.session_state import BREAKERS, NOTHING_IN
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.dark.dark_agenda import begin_crossings
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.prices.latest_prices import time_former_price
-from exchange.engine.reference.risk.prices.marks import keep_quote
+from exchange.engine.reference.risk.prices.latest_prices import update_former_price_expiry
+from exchange.engine.reference.risk.prices.marks import keep_option_quote
 from exchange.engine.reference.state import Listing, State, is_in_closing_call, is_parked
 from exchange.model.enums import Phase, TimeInForce
 from exchange.model.event import PhaseChanged
@@ -43,7 +43,7 @@ def move(state: State, out: Emitter, listing: Listing, phase: Phase, why: Why) -
     session = listing.session
     instrument_id = listing.instrument.instrument_id
     if listing.underlying and previous == Phase.CONTINUOUS:
-        keep_quote(listing)
+        keep_option_quote(listing)
     state.note_halt(listing)
     stop_call_timers(state, listing)
     session.indicated = NOTHING_INDICATED
@@ -81,7 +81,7 @@ def _note_discovery(state: State, listing: Listing, previous: int) -> None:
         seen.pause_price = 0
     elif previous == Phase.VOLATILITY_AUCTION and state.rules_version >= RULES_12:
         seen.next_call_ns = later(state.now_ns, CALL_GAP_NS)
-    time_former_price(state, listing)
+    update_former_price_expiry(state, listing)
 
 
 def _note_close(state: State, listing: Listing, phase: int) -> None:

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from exchange.engine.reference.book.followers import keep_limit, restate_at_band
+from exchange.engine.reference.book.band_followers import keep_limit, restate_at_band
 from exchange.engine.reference.book.late_trades import LateMinute, average_price
 from exchange.engine.reference.control.bands import interrupt
 from exchange.engine.reference.control.matching_state import BandSample
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.control.trading_reference import follows_luld_plan, limit_band_width
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.prices.marks import mark_of
+from exchange.engine.reference.risk.prices.marks import last_or_reference_price
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Phase, Side
 from exchange.model.market.matching_rules import LIMIT_STATE_NS, LIMIT_WINDOW_NS, PriceBandChanged
@@ -59,7 +59,7 @@ def review_band(state: State, out: Emitter, listing: Listing) -> None:
         _pause(state, out, listing)
     band, due_ns = PriceBandChanged(number), 0
     applies = matching.rules.limit_band_bp and listing.hours.current.band_percent
-    if listing.phase == Phase.CONTINUOUS and applies and mark_of(listing):
+    if listing.phase == Phase.CONTINUOUS and applies and last_or_reference_price(listing):
         band, due_ns = _next_band(state, out, listing)
     else:
         matching.reference_ns = 0
@@ -81,7 +81,9 @@ def _next_band(state: State, out: Emitter, listing: Listing) -> tuple[PriceBandC
         samples.popleft()
     if former.pause_ts_ns and matching.reference_ns and _is_at_limit(listing, former):
         return former, former.pause_ts_ns
-    reference = former.reference_price if matching.reference_ns else mark_of(listing)
+    reference = (
+        former.reference_price if matching.reference_ns else last_or_reference_price(listing)
+    )
     seen = listing.discovery
     if seen.pause_price:  # the pause ended without a trade
         reference = seen.pause_price

@@ -18,8 +18,8 @@ from exchange.engine.reference.fences.default_fence import follow_default_record
 from exchange.engine.reference.fences.raising import follow_due_record, follow_fence
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.risk.account_limits.limits_in_force import derive_all_limits
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
-from exchange.engine.reference.risk.prices.price_guard import follow_edition
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
+from exchange.engine.reference.risk.prices.price_guard import reapply_default_protection
 from exchange.engine.reference.state import State
 from exchange.model.event import AdminAccepted, AdminRejected, InstrumentChanged
 from exchange.model.market.default_fence import DEFAULT_DUE
@@ -77,7 +77,7 @@ def write_record(state: State, out: Emitter, command: PutRecord) -> None:
 
 def _follow_record(state: State, out: Emitter, command: PutRecord | DeleteRecord) -> None:
     if is_edition := (command.namespace, command.key) == (POLICIES, EDITION):
-        follow_edition(state, out)
+        reapply_default_protection(state, out)
     if is_edition or command.namespace == MAP:
         derive_all_limits(state)
     if (command.namespace, command.key) == (CLEARING_DUE, DEFAULT_DUE):

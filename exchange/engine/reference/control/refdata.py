@@ -43,13 +43,19 @@ from exchange.engine.reference.risk.account_limits.limits_in_force import (
     derive_limits,
     put_account_limits,
 )
-from exchange.engine.reference.risk.kill_switches.runaway_counters import set_aside, take_back
-from exchange.engine.reference.risk.margin_calls.margin import settle_variation
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
-from exchange.engine.reference.risk.order_checks.shortfall import price_text
+from exchange.engine.reference.risk.kill_switches.runaway_counters import (
+    remove_from_runaway_pnl,
+    restore_to_runaway_pnl,
+)
+from exchange.engine.reference.risk.margin_calls.calls_and_variation_margin import settle_variation
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
+from exchange.engine.reference.risk.order_checks.rejection_details import price_text
 from exchange.engine.reference.risk.prices.lending_price import far_lending_price
-from exchange.engine.reference.risk.prices.price_guard import restart_guard, take_edition
-from exchange.engine.reference.risk.prices.settlement_price import settlement_of
+from exchange.engine.reference.risk.prices.price_guard import (
+    apply_default_protection,
+    restart_guard,
+)
+from exchange.engine.reference.risk.prices.settlement_price import settlement_price_of
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import (
     UNKNOWN_ID,
@@ -121,7 +127,7 @@ def _create_instrument(state: State, out: Emitter, command: CreateInstrument) ->
     link_extras(state)
     out.emit(InstrumentChanged(1, instrument))
     note_change(state, out, instrument.instrument_id)
-    take_edition(state, out, state.listings[instrument.instrument_id])
+    apply_default_protection(state, out, state.listings[instrument.instrument_id])
 
 
 def _judge_update_instrument(state: State, command: UpdateInstrument) -> Verdict:
@@ -162,7 +168,7 @@ def _judge_update_instrument(state: State, command: UpdateInstrument) -> Verdict
 
 
 def _judge_final_price(state: State, listing: Listing, instrument: Instrument) -> Verdict:
-    price, doubted_by = settlement_of(state, listing)
+    price, doubted_by = settlement_price_of(state, listing)
     if not doubted_by:
         return _judge_holders(state, listing, instrument)
     why = "is stale" if price == doubted_by else f"is far from {price_text(listing, doubted_by)}"
@@ -256,7 +262,7 @@ def _update_instrument(state: State, out: Emitter, command: UpdateInstrument) ->
     is_closing_price = _names_closing_price(listing, command)
     is_stated, withheld = _names_price(listing, command), listing.guard.valuation.withheld_price
     is_checked = state.rules_version >= RULES_11 and listing.is_future
-    settlement = settlement_of(state, listing).price if is_checked else 0
+    settlement = settlement_price_of(state, listing).price if is_checked else 0
     if is_closing_price:
         listing.session.has_traded = False
         listing.session.auction_close = 0
@@ -265,7 +271,7 @@ def _update_instrument(state: State, out: Emitter, command: UpdateInstrument) ->
     converts = instrument.base_asset != former.base_asset
     if converts:
         instrument = msgspec.structs.replace(instrument, converted_at_trade_id=state.last_trade_id)
-    aside = set_aside(state, listing)
+    aside = remove_from_runaway_pnl(state, listing)
     listing.instrument = instrument
     if converts or _changes_units(instrument, former):
         state.risk.finish_trades(instrument.instrument_id)
@@ -279,7 +285,7 @@ def _update_instrument(state: State, out: Emitter, command: UpdateInstrument) ->
     if is_stated:
         _take_stated_price(state, out, listing, withheld)
     if not converts:
-        take_back(listing, aside)
+        restore_to_runaway_pnl(listing, aside)
     if is_closing_price:
         publish_closing_price(out, listing)
     state.calls_touched.add(instrument.instrument_id)

@@ -12,8 +12,8 @@ from exchange.engine.reference.control.breaker import is_off_hours, watch_declin
 from exchange.engine.reference.control.phase_table import OPEN_PHASES
 from exchange.engine.reference.control.scope import refuse_listing
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.prices.marks import mark_of
-from exchange.engine.reference.risk.prices.price_guard import follow_price
+from exchange.engine.reference.risk.prices.marks import last_or_reference_price
+from exchange.engine.reference.risk.prices.price_guard import follow_external_price
 from exchange.engine.reference.state import State
 from exchange.model.enums import BreakerScope, Phase
 from exchange.model.market.auction_command import SetIndex, SetTradingRules
@@ -63,14 +63,14 @@ def _set_index(state: State, out: Emitter, command: SetIndex) -> None:
     listing = state.listings[command.instrument_id]
     session = listing.session
     if is_off_hours(state, listing):  # the last regular value stays the close
-        session.auction_close = session.auction_close or mark_of(listing)
+        session.auction_close = session.auction_close or last_or_reference_price(listing)
     elif state.rules_version >= RULES_12 and listing.phase in OPEN_PHASES | {Phase.HALTED}:
         session.auction_close = 0
     listing.last_price = command.price
     listing.session.has_traded = True
     listing.session.late.clear()
     out.emit(IndexChanged(command.instrument_id, command.price))
-    follow_price(state, out, listing, command.price)
+    follow_external_price(state, out, listing, command.price)
     watch_decline(state, out, listing, command.price)
 
 

@@ -17,7 +17,9 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.perpetuals.backstop import await_members
-from exchange.engine.reference.risk.margin_calls.margin import postpone_liquidations
+from exchange.engine.reference.risk.margin_calls.calls_and_variation_margin import (
+    postpone_liquidations,
+)
 from exchange.engine.reference.state import Session, State
 from exchange.model.command import (
     UNKNOWN_ID,

@@ -11,8 +11,10 @@ from msgspec.structs import replace
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel_all
 from exchange.engine.reference.risk.account_limits.limits_in_force import derive_limits
-from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import fit_account
-from exchange.engine.reference.risk.kill_switches.runaway_counters import hold_positions
+from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import (
+    trim_reduce_only_account,
+)
+from exchange.engine.reference.risk.kill_switches.runaway_counters import add_positions_to_pnl
 from exchange.engine.reference.state import State
 from exchange.model.enums import CancelReason, KillScope
 from exchange.model.event import AccountChanged
@@ -43,8 +45,8 @@ def link_account(state: State, out: Emitter, account_id: int) -> None:
     derive_limits(state, main_id)
     out.emit(AccountChanged(0, state.accounts[account_id]))
     for guard in state.risk.guards.get((KillScope.ACCOUNT, main_id), {}).values():
-        hold_positions(state, guard, account_id)
+        add_positions_to_pnl(state, guard, account_id)
     if (KillScope.ACCOUNT, main_id) in state.kill_switches:
         orders = state.open_orders.select(account_id=account_id)
         cancel_all(state, out, orders, CancelReason.KILL_SWITCH)
-    fit_account(state, out, account_id)
+    trim_reduce_only_account(state, out, account_id)

@@ -22,8 +22,11 @@ from exchange.engine.reference.perpetuals.funding import fix_funding
 from exchange.engine.reference.perpetuals.liquidation import run_slice
 from exchange.engine.reference.perpetuals.margin_warnings import warning_is_due
 from exchange.engine.reference.perpetuals.review import backstop_is_due
-from exchange.engine.reference.risk.margin_calls.margin import liquidate, sweep
-from exchange.engine.reference.risk.prices.price_guard import lapse_supplied, review_guard
+from exchange.engine.reference.risk.margin_calls.calls_and_variation_margin import (
+    liquidate_overdue_calls,
+    run_margin_sweep,
+)
+from exchange.engine.reference.risk.prices.price_guard import lapse_supplied_prices, review_guard
 from exchange.engine.reference.state import State
 from exchange.model.enums import CancelReason
 
@@ -75,12 +78,12 @@ _WHEN_DUE: dict[int, Callable[[State, Emitter, int], None]] = {
     TimerKind.REOPENING: _reopen,
     TimerKind.DAY_END: _take_day_end,
     TimerKind.FENCE: follow_fence,
-    TimerKind.MARGIN_SWEEP: sweep,
-    TimerKind.LIQUIDATION: liquidate,
+    TimerKind.MARGIN_SWEEP: run_margin_sweep,
+    TimerKind.LIQUIDATION: liquidate_overdue_calls,
     TimerKind.DARK_CROSS: _draw_session,
     TimerKind.DARK_HOLD: _cross,
     TimerKind.EXPIRY: expire_instrument,
-    TimerKind.MARK_EXPIRY: lapse_supplied,
+    TimerKind.MARK_EXPIRY: lapse_supplied_prices,
     TimerKind.PRICE_BAND: band_is_due,
     TimerKind.FUNDING: fix_funding,
     TimerKind.PERPETUAL_SLICE: run_slice,

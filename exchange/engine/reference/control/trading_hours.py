@@ -8,8 +8,8 @@ from exchange.engine.reference.control.breaker import BREAK_MAX_NS
 from exchange.engine.reference.control.phase_change import BY_SCHEDULE
 from exchange.engine.reference.control.price_bands import move_inside
 from exchange.engine.reference.emitter import Emitter
-from exchange.engine.reference.risk.prices.latest_prices import time_former_price
-from exchange.engine.reference.risk.prices.price_guard import revisit_orders
+from exchange.engine.reference.risk.prices.latest_prices import update_former_price_expiry
+from exchange.engine.reference.risk.prices.price_guard import schedule_repricing
 from exchange.engine.reference.state import Listing, State, is_parked
 from exchange.model.enums import Phase
 from exchange.model.event import Requeued
@@ -35,10 +35,10 @@ def begin_session(state: State, out: Emitter, listing: Listing, session: Session
             state.rest(order)
             out.emit(Requeued(order.instrument_id, order.order_id, int(waits)))
     book.touch()
-    revisit_orders(state, listing)
+    schedule_repricing(state, listing)
     state.expect_followers(listing)
     state.note_quotes(listing)
-    time_former_price(state, listing)
+    update_former_price_expiry(state, listing)
     if listing.phase == Phase.CONTINUOUS and (crossing_pair(book) or book.has_market_orders()):
         why, length_ns = (BY_SCHEDULE, "regular session"), listing.session.rules.volatility_call_ns
         begin_call(state, out, listing, Phase.OPENING_AUCTION, why, length_ns=length_ns)

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from exchange.engine.reference.book.followers import on_passive_tick
+from exchange.engine.reference.book.band_followers import on_passive_tick
 from exchange.engine.reference.control.session_state import SessionState
-from exchange.engine.reference.risk.edition import trades_by_edition
+from exchange.engine.reference.risk.edition import has_trading_edition
 from exchange.engine.reference.risk.prices.marks import (
-    anchor_of,
+    collar_reference,
     protection_price,
-    quoted_mark,
-    width_around,
-    width_at,
+    protection_range,
+    protection_width,
+    valuation_price,
 )
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, Side
@@ -42,7 +42,7 @@ def trading_reference(state: State, listing: Listing) -> int:
 
 def protected_price(listing: Listing) -> int:
     """The price at the middle of price protection, or the last price where there is none."""
-    return quoted_mark(listing) if listing.is_guarded else anchor_of(listing)
+    return valuation_price(listing) if listing.is_guarded else collar_reference(listing)
 
 
 def trailing_price(state: State, listing: Listing) -> int:
@@ -72,7 +72,7 @@ def follows_luld_plan(state: State, listing: Listing) -> bool:
     instrument = listing.instrument
     is_us_equity = instrument.asset_class == AssetClass.EQUITY and instrument.currency == "USD"
     is_limited = is_us_equity and listing.matching.rules.limit_band_bp > 0
-    return is_limited and trades_by_edition(state, LULD_PLAN_EDITIONS)
+    return is_limited and has_trading_edition(state, LULD_PLAN_EDITIONS)
 
 
 def limit_band_width(state: State, listing: Listing, reference: int) -> int:
@@ -105,7 +105,7 @@ def own_band_decides(state: State, listing: Listing) -> bool:
     has_own = listing.matching.band.high or dynamic_band_bp(listing)
     if not has_own or listing.guard.valuation.is_explicit:
         return False
-    return trades_by_edition(state, ONE_BAND_EDITIONS)
+    return has_trading_edition(state, ONE_BAND_EDITIONS)
 
 
 def call_edge(state: State, listing: Listing, side: int) -> int:
@@ -118,7 +118,7 @@ def call_edge(state: State, listing: Listing, side: int) -> int:
     edge, seen = protection_price(listing, side), listing.discovery
     if not (edge and seen.collar_price):
         return edge
-    near = width_around(listing, seen.collar_price)
+    near = protection_range(listing, seen.collar_price)
     if side == Side.BUY:
         end = on_passive_tick(listing, side, near.high)
         return max(edge, end) if seen.high >= seen.collar_price else edge
@@ -147,7 +147,7 @@ def _widened(state: State, listing: Listing, price: int, times: int) -> Band:
         width = max(price * listing.matching.rules.limit_band_bp // BASIS_POINTS, 1)
     else:
         dynamic = price * listing.session.rules.dynamic_band_bp // BASIS_POINTS
-        width = max(width_at(listing, price), min(dynamic, PRICE_MAX))
+        width = max(protection_width(listing, price), min(dynamic, PRICE_MAX))
     high = price + (width << min(times, DOUBLINGS_MAX))
     low = min(price - width, price * price // high)
     return Band(max(low, 1), min(high, PRICE_MAX))

@@ -24,7 +24,7 @@ from typing import Final, NamedTuple
 
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.self_trade import is_prevented
-from exchange.engine.reference.book.trade import NO_AGGRESSOR, Print, execute
+from exchange.engine.reference.book.trade import NO_AGGRESSOR, MatchedTrade, execute
 from exchange.engine.reference.dark.dark_agenda import set_next_crossing
 from exchange.engine.reference.dark.dark_book import DarkBook, least_qty
 from exchange.engine.reference.dark.dark_price import midpoint
@@ -35,7 +35,7 @@ from exchange.model.market.dark import DarkCrossed
 OWN_PASSED_MAX: Final = 100
 
 
-class Pair(NamedTuple):
+class CrossedPair(NamedTuple):
     """A buy and a sell order that a dark crossing session matches, and their quantity."""
 
     buy: Order
@@ -50,12 +50,12 @@ def cross(state: State, out: Emitter, listing: Listing) -> None:
     price = midpoint(state, listing)
     volume = 0
     for buy, sell, qty in allocation(dark, price) if price else ():
-        execute(state, out, Print(buy, sell, price, qty, NO_AGGRESSOR))
+        execute(state, out, MatchedTrade(buy, sell, price, qty, NO_AGGRESSOR))
         volume += qty
     out.emit(DarkCrossed(dark.instrument_id, price, volume))
 
 
-def allocation(dark: DarkBook, price: int) -> list[Pair]:
+def allocation(dark: DarkBook, price: int) -> list[CrossedPair]:
     """Who trades with whom in a session at a price, in the order of execution."""
 
     def rank(order: Order) -> tuple[int, int]:
@@ -75,7 +75,7 @@ class _Allocation:
     """
 
     def __init__(self, buys: list[Order], sells: list[Order]) -> None:
-        self.pairs: list[Pair] = []
+        self.pairs: list[CrossedPair] = []
         self._buys, self._sells = buys, sells
         self._place = {o.order_id: at for side in (buys, sells) for at, o in enumerate(side)}
         self._left = {o.order_id: o.leaves_qty for o in (*buys, *sells)}
@@ -122,7 +122,7 @@ class _Allocation:
                 sell = self._sells[place]
                 if not (is_prevented(buy, sell) or is_prevented(sell, buy)):
                     qty = min(self._left[buy.order_id], self._left[sell.order_id])
-                    self._pair(Pair(buy, sell, qty))
+                    self._pair(CrossedPair(buy, sell, qty))
                 elif (passed := passed + 1) > OWN_PASSED_MAX:
                     self._gave_up = True
                     break
@@ -136,7 +136,7 @@ class _Allocation:
             self._beyond[start] = place
         return place
 
-    def _pair(self, pair: Pair) -> None:
+    def _pair(self, pair: CrossedPair) -> None:
         for side in (pair.buy, pair.sell):
             self._first_pair.setdefault(side.order_id, len(self.pairs))
             self._move(side, -pair.qty)

@@ -23,7 +23,7 @@ from __future__ import annotations
 
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.self_trade import is_prevented, passes_own, prevent_self_trade
-from exchange.engine.reference.book.trade import NO_AGGRESSOR, Print, execute
+from exchange.engine.reference.book.trade import NO_AGGRESSOR, MatchedTrade, execute
 from exchange.engine.reference.dark.dark_book import DarkBook, has_fitting_pair, least_qty, limit_of
 from exchange.engine.reference.dark.dark_price import NO_PRICE, midpoint
 from exchange.engine.reference.emitter import Emitter
@@ -101,7 +101,7 @@ def _walk(
             prevent_self_trade(state, out, incoming, resting)
             continue
         buy, sell = (incoming, resting) if incoming.side == _BUY else (resting, incoming)
-        execute(state, out, Print(buy, sell, price, qty, aggressor))
+        execute(state, out, MatchedTrade(buy, sell, price, qty, aggressor))
     return happened
 
 

@@ -12,7 +12,7 @@ protection (R19.3), or on a stale price. Dark orders then wait; nothing is inter
 from __future__ import annotations
 
 from exchange.engine.reference.control.bands import dynamic_band
-from exchange.engine.reference.risk.prices.marks import quoted_mark, width_at
+from exchange.engine.reference.risk.prices.marks import protection_width, valuation_price
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Phase
 
@@ -28,8 +28,10 @@ def midpoint(state: State, listing: Listing) -> int:
     if not bid or not offer:
         return NO_PRICE
     price = (bid + offer) // 2
-    valuation, mark = listing.guard.valuation, quoted_mark(listing)
-    is_far = valuation.protection_bp and mark and abs(price - mark) > width_at(listing, mark)
+    valuation, mark = listing.guard.valuation, valuation_price(listing)
+    is_far = (
+        valuation.protection_bp and mark and abs(price - mark) > protection_width(listing, mark)
+    )
     if valuation.is_stale or is_far:
         return NO_PRICE
     limits = listing.matching.band

@@ -7,7 +7,7 @@ from typing import Any
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.fences.orders import event_of
 from exchange.engine.reference.fences.paused_pools import has_paused_position, is_paused
-from exchange.engine.reference.risk.prices.settlement_price import settlement_of
+from exchange.engine.reference.risk.prices.settlement_price import settlement_price_of
 from exchange.engine.reference.state import State
 from exchange.model.command import CreateInstrument, Resume, UpdateInstrument
 from exchange.model.enums import HaltScope
@@ -31,7 +31,7 @@ def awaited_by_price(state: State, instrument_id: int) -> str:
     """Prices stay those of the due time, unless a future cannot be settled at its own."""
     event = _on_instrument(state, instrument_id)
     if event and (listing := state.listings[instrument_id]).is_future:
-        return "" if settlement_of(state, listing).doubted_by else event
+        return "" if settlement_price_of(state, listing).doubted_by else event
     return event
 
 

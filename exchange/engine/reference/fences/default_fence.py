@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from exchange.engine.reference.perpetuals.review import start_round
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
 from exchange.engine.reference.state import State
 from exchange.model.market.default_fence import DEFAULT_DUE, DEFAULT_FENCE, DefaultFence
 from exchange.model.store.namespaces import CLEARING_DUE

@@ -6,9 +6,12 @@ from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.unfunded import cancel_unfunded
 from exchange.engine.reference.risk.account_value.valuation import held_qty
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
-from exchange.engine.reference.risk.margin_requirements.offsets import weight_in, weight_of
-from exchange.engine.reference.risk.prices.marks import intrinsic, spot_of
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
+from exchange.engine.reference.risk.margin_requirements.offsets import (
+    delivery_weight,
+    underlying_weight,
+)
+from exchange.engine.reference.risk.prices.marks import intrinsic_value, spot_of
 from exchange.engine.reference.state import Listing, State
 from exchange.model.market.fences import EXPIRY_DELAY, PAYOFF_PREFIX, due_event, due_times
 from exchange.model.money.clearing_holds import number_in
@@ -81,7 +84,7 @@ def _can_lose(state: State, account_id: int, listing: Listing) -> bool:
 
 def _market_payoff(option: Listing) -> int:
     spot = spot_of(option)
-    return 0 if spot is None else intrinsic(option, spot)
+    return 0 if spot is None else intrinsic_value(option, spot)
 
 
 def _payoff(state: State, option: Listing) -> int:
@@ -126,14 +129,14 @@ def _needs(state: State, account_id: int, option: Listing, underlying: Listing) 
     if qty < 0:  # cover and strike are reserved already, but a call may be settled in cash
         value = -qty * _payoff(state, option) * option.scale
         return min(value, cash) if option.is_call else 0, 0
-    if weight_of(option) % weight_of(underlying) or underlying.is_future:
+    if underlying_weight(option) % underlying_weight(underlying) or underlying.is_future:
         return 0, 0
     if option.is_call:
         cost = terms.option.strike_price * option.scale
         has_shards = any(state.records.irange((MAP,), (MAP + "\0",)))  # the rest may be in transit
         return min(qty * cost, cash) if has_shards else min(qty, cash // cost) * cost, 0
     for share in option.delivered:
-        size = weight_in(option, share) // weight_of(share)
+        size = delivery_weight(option, share) // underlying_weight(share)
         qty = min(qty, max(held_qty(state, account_id, share), 0) // size)
     return 0, qty
 
@@ -142,7 +145,10 @@ def _add(state: State, account_id: int, option: Listing, cash: int, puts: int) -
     if cash:
         state.risk.add_cash(account_id, option.instrument.currency, cash)
     for share in option.delivered if puts else ():
-        terms, qty = share.instrument, puts * (weight_in(option, share) // weight_of(share))
+        terms, qty = (
+            share.instrument,
+            puts * (delivery_weight(option, share) // underlying_weight(share)),
+        )
         if terms.base_asset:
             state.risk.add_cash(account_id, terms.base_asset, qty * terms.base_scale)
         else:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from exchange.engine.reference.auctions.calls import lone_reach
 from exchange.engine.reference.auctions.uncross import first_auctioned
-from exchange.engine.reference.book.availability import is_in_reach
-from exchange.engine.reference.book.followers import (
+from exchange.engine.reference.book.band_followers import (
     is_follower,
     is_market_stop,
     on_passive_tick,
     restate_at_band,
 )
+from exchange.engine.reference.book.executable_qty import is_in_reach
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.self_trade import is_prevented
 from exchange.engine.reference.control.bands import interrupt
@@ -20,9 +20,9 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.further_reach import FurtherReach
 from exchange.engine.reference.orders.incoming import enter
 from exchange.engine.reference.perpetuals.order_checks import furthest_price
-from exchange.engine.reference.risk.order_checks.price_protection import beyond, tighter
-from exchange.engine.reference.risk.prices.marks import anchor_of, protection_price
-from exchange.engine.reference.risk.prices.price_guard import next_step
+from exchange.engine.reference.risk.order_checks.price_protection import collar_limit, tighter_limit
+from exchange.engine.reference.risk.prices.marks import collar_reference, protection_price
+from exchange.engine.reference.risk.prices.price_guard import next_guard_step
 from exchange.engine.reference.state import Listing, State, is_parked
 from exchange.model.enums import Phase, Side
 from exchange.model.money.risk import MARKET_COLLAR_BP
@@ -34,7 +34,7 @@ def follow_band(state: State, out: Emitter, instrument_id: int) -> None:
     listing = state.listings[instrument_id]
     orders = _followers(state, listing)
     listing.discovery.follow_ns, listing.discovery.has_followers = 0, int(bool(orders))
-    is_moving = bool(orders) and next_step(state, listing) is not None
+    is_moving = bool(orders) and next_guard_step(state, listing) is not None
     for order in orders:
         if listing.phase != Phase.CONTINUOUS:
             break
@@ -104,9 +104,9 @@ def _next_price(state: State, listing: Listing, order: Order, opposite: int) -> 
     if not edge:
         return 0
     static = listing.static_band()
-    edge = tighter(side, edge, static.high if side == Side.BUY else static.low)
-    edge = tighter(side, listing.matching.within_band(side, edge), _own_limit(order))
-    for bound in (edge, tighter(side, edge, opposite)):
+    edge = tighter_limit(side, edge, static.high if side == Side.BUY else static.low)
+    edge = tighter_limit(side, listing.matching.within_band(side, edge), _own_limit(order))
+    for bound in (edge, tighter_limit(side, edge, opposite)):
         price = on_passive_tick(listing, side, bound)
         if not price or is_in_reach(side, order.price, price):
             return 0
@@ -125,11 +125,11 @@ def _band_end(state: State, listing: Listing, order: Order) -> int:
             return 0
     else:
         edge = protection_price(listing, order.side)
-    anchor = anchor_of(listing)
+    anchor = collar_reference(listing)
     if not anchor or (edge and not collar):
         return edge
     usual = PROTECTION_BP if listing.supplied.mark.mark_price else MARKET_COLLAR_BP
-    return tighter(order.side, edge, beyond(order.side, anchor, collar or usual))
+    return tighter_limit(order.side, edge, collar_limit(order.side, anchor, collar or usual))
 
 
 def _needs_call(state: State, listing: Listing, order: Order, met: Order) -> bool:

@@ -12,13 +12,13 @@ from exchange.engine.reference.orders.reduce_only import reducible
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.stops import STOPS, keep_in_band, place_stop
 from exchange.engine.reference.orders.unfunded import shrink
-from exchange.engine.reference.risk.account_value.valuation import Change
+from exchange.engine.reference.risk.account_value.valuation import ExposureChange
 from exchange.engine.reference.risk.order_checks.pre_trade import (
     added_exposure,
-    refuse_more,
-    within_position,
+    cap_reduce_only,
+    refuse_extension,
 )
-from exchange.engine.reference.risk.order_checks.price_protection import reach_of
+from exchange.engine.reference.risk.order_checks.price_protection import order_protection
 from exchange.engine.reference.state import State
 from exchange.errors import InvariantViolation
 from exchange.model.enums import CancelReason, OrderFlag, OrdStatus, Phase
@@ -106,18 +106,20 @@ def _grow(state: State, out: Emitter, order: Order, row: BracketExit) -> bool:
         twin = sibling if sibling and not (sibling.is_suspended or sibling.linked_id) else None
         former = (0, 0)
         if not order.price:
-            order.worst_price, order.cap_price = reach_of(state, listing, order, order.terms)
+            order.worst_price, order.cap_price = order_protection(
+                state, listing, order, order.terms
+            )
     qty = former[0] + due_qty
     price = order.reserved_price()
     more_qty, more_value = added_exposure((qty, qty * price), former, twin)
     if order.flags & OrderFlag.REDUCE_ONLY:
-        change = Change(order.instrument_id, order.side, more_qty, 0)
-        more_qty = within_position(state, order, twin, change).qty
+        change = ExposureChange(order.instrument_id, order.side, more_qty, 0)
+        more_qty = cap_reduce_only(state, order, twin, change).qty
     if (
         qty % listing.instrument.lot_size
         or order.cum_qty + qty > listing.instrument.qty_ceiling
         or (qty > QTY_MAX and refuse_large(state, listing, order, due_qty))
-        or refuse_more(state, order, (more_qty, more_value), price)
+        or refuse_extension(state, order, (more_qty, more_value), price)
     ):
         if is_new:
             cancel(state, out, order, CancelReason.BRACKET)

@@ -19,7 +19,7 @@ from exchange.engine.reference.orders.removal import cancel, cancel_all
 from exchange.engine.reference.orders.retries import answer_repeat, remember
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.risk.kill_switches.runaway_counters import count_rejection
-from exchange.engine.reference.risk.order_checks.shortfall import explain
+from exchange.engine.reference.risk.order_checks.rejection_details import risk_rejection_detail
 from exchange.engine.reference.state import State
 from exchange.model.command import CancelOrder, MassCancel, ReplaceOrder
 from exchange.model.enums import CancelReason, OrderFlag, Side, is_number_of
@@ -102,7 +102,7 @@ def reject_request(
             order_id,
             command.cl_ord_id,
             orig,
-            explain(state, reason),
+            risk_rejection_detail(state, reason),
             command.id_scope,
             command.account_id,
         )

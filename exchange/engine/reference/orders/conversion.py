@@ -21,12 +21,12 @@ from exchange.engine.reference.orders.reduce_only import (
 from exchange.engine.reference.orders.stops import STOPS, TRAILING
 from exchange.engine.reference.orders.terms_validation import is_excluded, refuse_dark
 from exchange.engine.reference.orders.validation import PRICED, is_notional_too_large, valued_at
-from exchange.engine.reference.risk.order_checks.entry_bands import breaks_static_band
 from exchange.engine.reference.risk.order_checks.pre_trade import (
     is_outside_collar,
     is_over_account_notional,
     is_over_account_qty,
 )
+from exchange.engine.reference.risk.order_checks.static_band_and_collar import breaks_static_band
 from exchange.engine.reference.state import State
 from exchange.model.command import NewOrder, ReplaceOrder
 from exchange.model.enums import OrderFlag, OrdType, TimeInForce, is_number_of

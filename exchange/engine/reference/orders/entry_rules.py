@@ -6,8 +6,11 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.stop_index import TRIGGER_FLAGS
 from exchange.engine.reference.orders.identity import linked_order
 from exchange.engine.reference.orders.incoming import POST_ONLY
-from exchange.engine.reference.risk.account_value.valuation import open_quantities, opened_by
-from exchange.engine.reference.risk.prices.marks import mark_of
+from exchange.engine.reference.risk.account_value.valuation import (
+    open_quantities,
+    position_for_side,
+)
+from exchange.engine.reference.risk.prices.marks import last_or_reference_price
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import OrderFlag, OrdType, ShortSaleRule, Side, TimeInForce
@@ -94,7 +97,7 @@ def _is_too_small(
         price
         or terms.stop_price
         or listing.book.opposite(order.side).best_price()
-        or mark_of(listing)
+        or last_or_reference_price(listing)
     )
     return 0 < (terms.cash_qty or price * qty * listing.scale) < instrument.min_order_notional
 
@@ -104,7 +107,7 @@ def _is_unmarked_short(state: State, listing: Listing, order: NewOrder | Order, 
     if not needed or order.side != Side.SELL or more <= 0 or order.flags & (needed | _REDUCE_ONLY):
         return False
     _, offered = open_quantities(state, order.account_id, order.instrument_id)
-    return offered + more > opened_by(state, order.account_id, listing, order.side)
+    return offered + more > position_for_side(state, order.account_id, listing, order.side)
 
 
 def _refuse_exit(state: State, order: NewOrder, terms: OrderTerms, sibling: Order | None) -> int:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from exchange.engine.reference.book.availability import is_in_reach
-from exchange.engine.reference.book.followers import is_follower
+from exchange.engine.reference.book.band_followers import is_follower
+from exchange.engine.reference.book.executable_qty import is_in_reach
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.orders.stale_orders import closable, covers_loss
-from exchange.engine.reference.risk.account_value.valuation import Change
-from exchange.engine.reference.risk.order_checks.pre_trade import refuse_more
-from exchange.engine.reference.risk.prices.marks import quoted_mark, width_at
+from exchange.engine.reference.risk.account_value.valuation import ExposureChange
+from exchange.engine.reference.risk.order_checks.pre_trade import refuse_extension
+from exchange.engine.reference.risk.prices.marks import protection_width, valuation_price
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Side
 
@@ -30,14 +30,14 @@ class FurtherReach:
         closes = is_margin and order.leaves_qty <= closable(
             state, order.account_id, listing, order.side
         )
-        if more and not closes and refuse_more(state, order, (0, more), price):
+        if more and not closes and refuse_extension(state, order, (0, more), price):
             return False
-        mark = quoted_mark(listing)
+        mark = valuation_price(listing)
         loss = price - mark if is_buy else mark - price
-        if not is_margin or not mark or loss <= width_at(listing, mark):
+        if not is_margin or not mark or loss <= protection_width(listing, mark):
             return True
         qty = self._trading_qty(order)
-        change = Change(order.instrument_id, order.side, 0, more * listing.scale)
+        change = ExposureChange(order.instrument_id, order.side, 0, more * listing.scale)
         return covers_loss(state, order.account_id, change, qty, qty * loss)
 
     def _trading_qty(self, order: Order) -> int:

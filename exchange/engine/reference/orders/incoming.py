@@ -26,13 +26,13 @@ set off (R7.3) it does not.
 
 from __future__ import annotations
 
-from exchange.engine.reference.book.availability import (
+from exchange.engine.reference.book.band_followers import keep_limit, on_passive_tick
+from exchange.engine.reference.book.executable_qty import (
     bound_of,
     executable_qty,
     is_in_reach,
     price_taken,
 )
-from exchange.engine.reference.book.followers import keep_limit, on_passive_tick
 from exchange.engine.reference.book.matching import match
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.pro_rata import note_top_order

@@ -10,14 +10,14 @@ import msgspec
 from exchange.engine.reference.accounts.accrued_interest import worst_interest
 from exchange.engine.reference.accounts.commissions import commission_on, commission_terms
 from exchange.engine.reference.accounts.fees import schedule_of, worst_fee
-from exchange.engine.reference.book.availability import is_in_reach
+from exchange.engine.reference.book.executable_qty import is_in_reach
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.risk.account_value.valuation import held_qty
-from exchange.engine.reference.risk.order_checks.pre_trade import refuse_more
+from exchange.engine.reference.risk.order_checks.pre_trade import refuse_extension
 from exchange.engine.reference.risk.order_checks.price_protection import (
-    Reach,
-    reach_at_release,
-    reach_of,
+    OrderProtection,
+    order_protection,
+    released_stop_protection,
 )
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
@@ -74,7 +74,7 @@ def sized_by_cash(state: State, order: NewOrder, terms: OrderTerms) -> tuple[New
     )
     if not is_valid or listing is None or listing.instrument.price_offset:
         return msgspec.structs.replace(order, order_qty=0), R.INVALID_CASH_QTY
-    cap, budget = reach_of(state, listing, order).cap, terms.cash_qty // listing.scale
+    cap, budget = order_protection(state, listing, order).cap, terms.cash_qty // listing.scale
     qty = market_cost(listing, order.side, cap, listing.instrument.qty_ceiling, budget).qty
     return msgspec.structs.replace(order, order_qty=qty), R.CASH_QTY_NOT_FILLABLE
 
@@ -110,27 +110,33 @@ def affordable_cost(
     listing = state.listings[order.instrument_id]
     if listing.perpetual:
         return None
-    cost = market_cost(listing, order.side, reach_of(state, listing, order).cap, order.order_qty)
+    cost = market_cost(
+        listing, order.side, order_protection(state, listing, order).cap, order.order_qty
+    )
     if _must_fill(order, terms):  # it cannot stop halfway when its budget runs out
         cost = cost._replace(value=cost.qty * cost.last_price)
-    if cost.qty < order.order_qty or refuse_more(state, order, cost[:2], cost.last_price):
+    if cost.qty < order.order_qty or refuse_extension(state, order, cost[:2], cost.last_price):
         return None
     return cost
 
 
-def release_reach(state: State, listing: Listing, stop: Order) -> Reach:
+def release_reach(state: State, listing: Listing, stop: Order) -> OrderProtection:
     """The reach of a triggered stop. A buy passes its reserved price only as far as it can pay."""
-    reach, reserved, qty = reach_at_release(state, listing, stop), stop.worst_price, stop.leaves_qty
+    reach, reserved, qty = (
+        released_stop_protection(state, listing, stop),
+        stop.worst_price,
+        stop.leaves_qty,
+    )
     if stop.side != Side.BUY or not reach.cap or not reserved:
         return reach
     if reach.cap > reserved and state.rules_version >= RULES_9:
         for price in (reach.cap, market_cost(listing, stop.side, reach.cap, qty).last_price):
             if price > reserved and (
                 _covers_short(state, stop)
-                or not refuse_more(state, stop, (0, qty * (price - reserved)), price)
+                or not refuse_extension(state, stop, (0, qty * (price - reserved)), price)
             ):
-                return Reach(price, price)
-    return Reach(min(reach.cap, reserved), min(reach.cap, reserved))
+                return OrderProtection(price, price)
+    return OrderProtection(min(reach.cap, reserved), min(reach.cap, reserved))
 
 
 def _covers_short(state: State, stop: Order) -> bool:

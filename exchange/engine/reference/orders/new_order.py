@@ -29,11 +29,11 @@ from exchange.engine.reference.orders.retries import answer_repeat, remember
 from exchange.engine.reference.orders.stops import STOPS, first_terms, place_stop
 from exchange.engine.reference.orders.validation import refuse_new_order
 from exchange.engine.reference.origin import Origin
-from exchange.engine.reference.risk.account_limits.rate import take_token
+from exchange.engine.reference.risk.account_limits.order_rate import take_token
 from exchange.engine.reference.risk.kill_switches.runaway_counters import count_rejection
-from exchange.engine.reference.risk.order_checks.pre_trade import admit
-from exchange.engine.reference.risk.order_checks.price_protection import reach_of
-from exchange.engine.reference.risk.order_checks.shortfall import explain
+from exchange.engine.reference.risk.order_checks.pre_trade import reserve_new_order
+from exchange.engine.reference.risk.order_checks.price_protection import order_protection
+from exchange.engine.reference.risk.order_checks.rejection_details import risk_rejection_detail
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder, NewOrderWithTerms
 from exchange.model.enums import OrderFlag, OrdStatus, Side
@@ -107,7 +107,7 @@ def judge(state: State, command: NewOrder, terms: OrderTerms, origin: Origin) ->
     reason = refuse_new_order(state, sized, origin.session_id, terms)
     if if_empty and reason == R.INVALID_QUANTITY:
         reason = if_empty
-    detail = explain(state, reason)
+    detail = risk_rejection_detail(state, reason)
     cost = affordable_cost(state, sized, terms, reason) if reason else None
     if (
         reason
@@ -159,7 +159,7 @@ def start_order(state: State, out: Emitter, order: Order) -> None:
 def _take_terms(state: State, listing: Listing, order: Order, terms: OrderTerms) -> None:
     terms = order.terms = first_terms(listing, order.ord_type, order.side, terms)
     if not order.price:
-        order.worst_price, order.cap_price = reach_of(state, listing, order, terms)
+        order.worst_price, order.cap_price = order_protection(state, listing, order, terms)
         state.reserve(order)
     if terms.parent_cl_ord_id:
         suspend_exit(state, order)
@@ -197,5 +197,5 @@ def accept(state: State, listing: Listing, command: NewOrder, session_id: int) -
         state.now_ns,
     )
     state.add_order(order)
-    admit(state, listing, order, command)
+    reserve_new_order(state, listing, order, command)
     return order

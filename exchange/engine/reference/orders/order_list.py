@@ -16,9 +16,9 @@ from exchange.engine.reference.orders.new_order import acknowledge, judge, regis
 from exchange.engine.reference.orders.retries import NEVER_REMEMBERED, answer_repeat, remember
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.perpetuals.order_checks import Ticket, refuse_ticket
-from exchange.engine.reference.risk.account_limits.rate import is_rate_exceeded
+from exchange.engine.reference.risk.account_limits.order_rate import is_rate_exceeded
 from exchange.engine.reference.risk.kill_switches.runaway_counters import count_rejection
-from exchange.engine.reference.risk.order_checks.shortfall import explain
+from exchange.engine.reference.risk.order_checks.rejection_details import risk_rejection_detail
 from exchange.engine.reference.state import State
 from exchange.model.command import CommandKind, ListedOrder, NewOrder, NewOrderList
 from exchange.model.enums import OrderFlag, OrdStatus, OrdType
@@ -122,7 +122,7 @@ def _register_all(state: State, legs: list[_Leg], orders: list[Order]) -> _Fault
         orders.append(register(state, verdict, terms, origin))
         state.open_orders.add(orders[0])
     reason = _refuse_pair(state, orders[0], orders[1])
-    return _Fault(1, reason, explain(state, reason)) if reason else None
+    return _Fault(1, reason, risk_rejection_detail(state, reason)) if reason else None
 
 
 def _refuse_pair(state: State, first: Order, second: Order) -> int:

@@ -11,7 +11,7 @@ from exchange.engine.reference.orders.cancel import refuse_target, reject_reques
 from exchange.engine.reference.orders.identity import key_of
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.origin import Origin
-from exchange.engine.reference.risk.edition import trades_by_edition
+from exchange.engine.reference.risk.edition import has_trading_edition
 from exchange.engine.reference.risk.kill_switches.runaway_counters import count_rejection
 from exchange.engine.reference.state import State
 from exchange.model.command import ReplaceOrder
@@ -46,7 +46,7 @@ def is_ouch_replace(state: State, command: ReplaceOrder) -> bool:
     """Whether the new id is `ouch:USERNAME:TOKEN`. That of a Cancel or Modify is longer."""
     protocol, _, rest = command.cl_ord_id.partition(":")
     is_token = protocol == "ouch" and 0 < len(rest.partition(":")[2]) <= _TOKEN_MAX
-    return is_token and trades_by_edition(state, NASDAQ_REPLACE_EDITIONS)
+    return is_token and has_trading_edition(state, NASDAQ_REPLACE_EDITIONS)
 
 
 def reject_replace(

@@ -33,7 +33,7 @@ from exchange.engine.reference.book.matching import match
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.stale_orders import drop_unsafe_orders
-from exchange.engine.reference.risk.order_checks.price_protection import tighter
+from exchange.engine.reference.risk.order_checks.price_protection import tighter_limit
 from exchange.engine.reference.risk.prices.marks import protection_price
 from exchange.engine.reference.state import Listing, State, awaits_regular_hours
 from exchange.model.enums import CancelReason, PegType, Phase, Side
@@ -93,7 +93,7 @@ def peg_price(listing: Listing, order: Order, reference: tuple[int, int]) -> int
             return 0
     price = base + terms.peg_offset
     tick = listing.instrument.tick_size
-    cap = tighter(order.side, order.cap_price, protection_price(listing, order.side))
+    cap = tighter_limit(order.side, order.cap_price, protection_price(listing, order.side))
     if buying:
         if ask and price >= ask:
             price = ask - tick

@@ -4,18 +4,22 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from exchange.engine.reference.book.availability import is_in_reach, price_taken
-from exchange.engine.reference.book.followers import can_join_call, keep_limit
+from exchange.engine.reference.book.band_followers import can_join_call, keep_limit
+from exchange.engine.reference.book.executable_qty import is_in_reach, price_taken
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.bands import dynamic_band
 from exchange.engine.reference.control.trading_reference import call_edge
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.stale_orders import closable, covers_loss, is_on_credit
-from exchange.engine.reference.risk.account_value.valuation import Change
-from exchange.engine.reference.risk.order_checks.price_protection import tighter
-from exchange.engine.reference.risk.order_checks.shortfall import price_text
-from exchange.engine.reference.risk.prices.marks import protection_price, quoted_mark, source_of
+from exchange.engine.reference.risk.account_value.valuation import ExposureChange
+from exchange.engine.reference.risk.order_checks.price_protection import tighter_limit
+from exchange.engine.reference.risk.order_checks.rejection_details import price_text
+from exchange.engine.reference.risk.prices.marks import (
+    protection_price,
+    valuation_price,
+    valuation_source,
+)
 from exchange.engine.reference.state import Listing, State, is_parked
 from exchange.model.command import NewOrder
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, Side, TimeInForce
@@ -108,7 +112,7 @@ def protect_incoming(state: State, out: Emitter, listing: Listing, order: Order)
     if not bound or not _is_lit_limit_or_market(order):
         return True
     if not order.price:
-        order.cap_price = tighter(order.side, order.cap_price, bound)
+        order.cap_price = tighter_limit(order.side, order.cap_price, bound)
     elif not is_in_reach(order.side, bound, order.price) and (
         order.terms.stop_price
         or order.terms.parent_cl_ord_id
@@ -156,12 +160,17 @@ def _can_afford(state: State, listing: Listing, order: NewOrder | Order, offer: 
     exposure = state.risk.exposures.of(order.account_id, order.instrument_id)
     others = (exposure.buy_qty if order.side == Side.BUY else exposure.sell_qty) - offer.former_qty
     qty, more = offer.qty + others, max(offer.qty - offer.former_qty, 0)
-    change = Change(order.instrument_id, order.side, more, more * offer.price * listing.scale)
-    loss = qty * abs(offer.price - quoted_mark(listing))
+    change = ExposureChange(
+        order.instrument_id, order.side, more, more * offer.price * listing.scale
+    )
+    loss = qty * abs(offer.price - valuation_price(listing))
     return covers_loss(state, order.account_id, change, qty, loss)
 
 
 def _refusal(state: State, listing: Listing, reason: R, problem: str) -> int:
-    price, source = price_text(listing, quoted_mark(listing)), _SOURCES[source_of(listing)[0]]
+    price, source = (
+        price_text(listing, valuation_price(listing)),
+        _SOURCES[valuation_source(listing)[0]],
+    )
     state.perpetuals.refusal = f"{problem}; the valuation price is {price}, from the {source}"
     return reason

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from exchange.engine.reference.book.availability import is_in_reach
+from exchange.engine.reference.book.executable_qty import is_in_reach
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.timers import TIMER_MAX_NS, later
 from exchange.engine.reference.emitter import Emitter

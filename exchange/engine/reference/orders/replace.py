@@ -29,8 +29,8 @@ from typing import NamedTuple
 
 import msgspec
 
-from exchange.engine.reference.book.availability import price_taken
-from exchange.engine.reference.book.followers import is_follower
+from exchange.engine.reference.book.band_followers import is_follower
+from exchange.engine.reference.book.executable_qty import price_taken
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.control.order_entry import entry_phase, is_firm
 from exchange.engine.reference.control.phase_table import NOT_REFUSED, refuse_replace_in
@@ -68,10 +68,10 @@ from exchange.engine.reference.orders.validation import (
 )
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.perpetuals.order_checks import Ticket, refuse_ticket
-from exchange.engine.reference.risk.account_limits.rate import is_rate_exceeded, take_token
-from exchange.engine.reference.risk.order_checks.entry_bands import breaks_static_band
-from exchange.engine.reference.risk.order_checks.pre_trade import Asked, refuse_replace
-from exchange.engine.reference.risk.order_checks.price_protection import reach_of
+from exchange.engine.reference.risk.account_limits.order_rate import is_rate_exceeded, take_token
+from exchange.engine.reference.risk.order_checks.pre_trade import ReplaceTarget, refuse_replace
+from exchange.engine.reference.risk.order_checks.price_protection import order_protection
+from exchange.engine.reference.risk.order_checks.static_band_and_collar import breaks_static_band
 from exchange.engine.reference.state import Listing, State, awaits_regular_hours, is_parked
 from exchange.model.command import NewOrder, ReplaceOrder, ReplaceOrderWithTerms
 from exchange.model.enums import CancelReason, KillScope, OrderFlag, OrdType, Standing, TimeInForce
@@ -217,7 +217,7 @@ def _come_in_again(state: State, out: Emitter, change: Change, former_cl_ord_id:
     order.leaves_qty = change.order_qty - order.cum_qty
     order.terms = change.terms
     if not order.price or order.ord_type == _PEGGED:
-        order.worst_price, order.cap_price = reach_of(state, listing, order, order.terms)
+        order.worst_price, order.cap_price = order_protection(state, listing, order, order.terms)
     out.emit(Replaced(0, order.state(), former_cl_ord_id))
     if had_terms or order.terms is not NO_TERMS:
         out.emit(TermsChanged(order.state(), order.terms))
@@ -297,7 +297,7 @@ def _refuse_change(state: State, change: Change, session_id: int) -> int:
         or _refuse_risk(state, listing, change)
         or (refuse_converted_size(state, order, new, change.terms) if new else 0)
         or refuse_replace(
-            state, order, Asked(order_qty, change.price, change.terms), session_id, new
+            state, order, ReplaceTarget(order_qty, change.price, change.terms), session_id, new
         )
         or _refuse_by_mark(state, listing, change)
         or _refuse_unchanged(state, change, session_id)

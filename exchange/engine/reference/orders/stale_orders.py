@@ -8,23 +8,37 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import takewhile
 
-from exchange.engine.reference.book.availability import is_in_reach
-from exchange.engine.reference.book.followers import restate_at_band
+from exchange.engine.reference.book.band_followers import restate_at_band
+from exchange.engine.reference.book.executable_qty import is_in_reach
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.order_book import BookSide
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.unfunded import shrink
-from exchange.engine.reference.risk.account_value.collateral import collateral, owes_elsewhere
-from exchange.engine.reference.risk.account_value.lagging_positions import lag_of
-from exchange.engine.reference.risk.account_value.stale_positions import is_exit, stale_margin
-from exchange.engine.reference.risk.account_value.valuation import Change, opened_by, priced_at
-from exchange.engine.reference.risk.margin_requirements.requirements import Level, outright
-from exchange.engine.reference.risk.order_checks.price_protection import tighter
-from exchange.engine.reference.risk.prices.asset_rates import in_root
+from exchange.engine.reference.risk.account_value.collateral import (
+    has_deficit_elsewhere,
+    value_collateral,
+)
+from exchange.engine.reference.risk.account_value.lagging_positions import price_lag_charge
+from exchange.engine.reference.risk.account_value.stale_positions import is_exit_order, stale_margin
+from exchange.engine.reference.risk.account_value.valuation import (
+    ExposureChange,
+    assume_mark,
+    position_for_side,
+)
+from exchange.engine.reference.risk.margin_requirements.position_margin import (
+    MarginLevel,
+    outright_margin,
+)
+from exchange.engine.reference.risk.order_checks.price_protection import tighter_limit
+from exchange.engine.reference.risk.prices.asset_rates import value_in_root
 from exchange.engine.reference.risk.prices.latest_prices import latest_prices
 from exchange.engine.reference.risk.prices.lending_price import RateRange, far_lending_price
-from exchange.engine.reference.risk.prices.marks import protection_price, quoted_mark, width_at
+from exchange.engine.reference.risk.prices.marks import (
+    protection_price,
+    protection_width,
+    valuation_price,
+)
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
 from exchange.model.money.risk import AccountLimits, AccountType
@@ -33,7 +47,7 @@ from exchange.model.versions.rules_version import RULES_11, RULES_12
 
 def closable(state: State, account_id: int, listing: Listing, side: int) -> int:
     """How much an account can trade on a side without opening a position; it can be negative."""
-    held = opened_by(state, account_id, listing, side)
+    held = position_for_side(state, account_id, listing, side)
     return -held if side == Side.BUY else held
 
 
@@ -52,29 +66,29 @@ def is_on_credit(state: State, account_id: int) -> bool:
     return False
 
 
-def covers_loss(state: State, account_id: int, change: Change, qty: int, loss: int) -> bool:
+def covers_loss(state: State, account_id: int, change: ExposureChange, qty: int, loss: int) -> bool:
     """Whether an account on credit, with a change to its orders, can trade `qty` at a loss."""
     listing = state.listings[change.instrument_id]
     currency, limits = listing.instrument.currency, state.risk.account_limits[account_id]
     if limits.account_type == AccountType.CASH:
-        equity = collateral(state, account_id, currency).equity
-        is_solvent = in_root(state, loss * listing.scale, currency) <= equity
-        return is_solvent and not owes_elsewhere(state, account_id, currency)
-    lag = lag_of(state, limits, currency, change, skipped=listing).margin
+        equity = value_collateral(state, account_id, currency).equity
+        is_solvent = value_in_root(state, loss * listing.scale, currency) <= equity
+        return is_solvent and not has_deficit_elsewhere(state, account_id, currency)
+    lag = price_lag_charge(state, limits, currency, change, skipped=listing).margin
 
     def is_covered(amount: int) -> bool:
-        worth = collateral(state, account_id, currency, change)
+        worth = value_collateral(state, account_id, currency, change)
         funds = worth.spare(limits) - stale_margin(state, limits, currency)
         if qty <= closable(state, account_id, listing, change.side):
-            freed = in_root(state, _freed(limits, listing, change.side, qty), currency)
+            freed = value_in_root(state, _freed(limits, listing, change.side, qty), currency)
             funds = min(funds + freed, worth.equity)
-        lost = in_root(state, amount * listing.scale, currency)
+        lost = value_in_root(state, amount * listing.scale, currency)
         return RateRange(state, currency, listing).highest(lost) <= funds - lag
 
-    mark, bought = quoted_mark(listing), qty if change.side == Side.BUY else -qty
+    mark, bought = valuation_price(listing), qty if change.side == Side.BUY else -qty
     for price in filter(None, (*latest_prices(state, listing), far_lending_price(state, listing))):
-        with priced_at(listing, price):
-            loss_there = loss + bought * (mark - quoted_mark(listing))
+        with assume_mark(listing, price):
+            loss_there = loss + bought * (mark - valuation_price(listing))
             is_short = loss_there > 0 and not is_covered(loss_there)
         if is_short:
             return False
@@ -83,11 +97,11 @@ def covers_loss(state: State, account_id: int, change: Change, qty: int, loss: i
 
 def _freed(limits: AccountLimits, listing: Listing, side: int, qty: int) -> int:
     """The margin that closing a quantity releases."""
-    value = qty * quoted_mark(listing) * listing.scale
+    value = qty * valuation_price(listing) * listing.scale
     if listing.underlying or listing.guard.valuation.is_stale:
         return value
     is_coin = listing.instrument.base_asset and side == Side.SELL
-    return 0 if is_coin else outright(limits, listing, Level.INITIAL, value, qty)
+    return 0 if is_coin else outright_margin(limits, listing, MarginLevel.INITIAL, value, qty)
 
 
 def drop_unsafe_orders(state: State, out: Emitter, listing: Listing, side: int, limit: int) -> None:
@@ -97,8 +111,8 @@ def drop_unsafe_orders(state: State, out: Emitter, listing: Listing, side: int, 
     if valuation.is_stale or (lacks_index and state.rules_version >= RULES_11):
         met = [*opposite.market.values(), *_within(opposite, side, limit)]
         _drop_opening(state, out, listing, met)
-    if valuation.protection_bp and (mark := quoted_mark(listing)):
-        width = width_at(listing, mark)
+    if valuation.protection_bp and (mark := valuation_price(listing)):
+        width = protection_width(listing, mark)
         far = takewhile(
             lambda x: (mark - x.price if side == Side.BUY else x.price - mark) > width,
             _within(opposite, side, limit),
@@ -116,7 +130,7 @@ def _within(opposite: BookSide, side: int, limit: int) -> Iterator[Order]:
 def _cap_market_orders(state: State, listing: Listing, side: BookSide) -> None:
     bound = protection_price(listing, side.side)
     for order in list(side.market.values()):
-        is_far = tighter(side.side, order.cap_price, bound) != order.cap_price
+        is_far = tighter_limit(side.side, order.cap_price, bound) != order.cap_price
         if is_far and is_on_credit(state, order.account_id):
             state.withdraw(order)
             order.cap_price = bound
@@ -124,14 +138,14 @@ def _cap_market_orders(state: State, listing: Listing, side: BookSide) -> None:
 
 
 def _drop_unfunded(state: State, out: Emitter, listing: Listing, far: list[Order]) -> None:
-    mark = quoted_mark(listing)
+    mark = valuation_price(listing)
     kept: dict[int, tuple[int, int]] = {}
     for order in far:
         if not is_on_credit(state, owner := order.account_id):
             continue
         qty, loss = kept.get(owner, (0, 0))
         qty, loss = qty + order.leaves_qty, loss + order.leaves_qty * abs(order.price - mark)
-        unchanged = Change(order.instrument_id, order.side, 0, 0)
+        unchanged = ExposureChange(order.instrument_id, order.side, 0, 0)
         if covers_loss(state, owner, unchanged, qty, loss):
             kept[owner] = qty, loss
         elif _is_repriced(state, listing, order):
@@ -150,8 +164,8 @@ def _is_repriced(state: State, listing: Listing, order: Order) -> bool:
             return True
         if not listing.static_band().holds(protection_price(listing, order.side)):
             return False
-    unchanged = Change(order.instrument_id, order.side, 0, 0)
-    return bool(order.flags & OrderFlag.REDUCE_ONLY) or is_exit(state, owner, unchanged, qty)
+    unchanged = ExposureChange(order.instrument_id, order.side, 0, 0)
+    return bool(order.flags & OrderFlag.REDUCE_ONLY) or is_exit_order(state, owner, unchanged, qty)
 
 
 def _drop_opening(state: State, out: Emitter, listing: Listing, met: list[Order]) -> None:

@@ -36,11 +36,11 @@ from exchange.engine.reference.book.stop_index import (
     ON_INDEX,
     ON_MARK,
     ON_TRADE,
+    TriggeredStop,
     trailed,
     trigger_level,
     waits_for_rise,
 )
-from exchange.engine.reference.book.stop_index import Triggered as TriggeredStop
 from exchange.engine.reference.control.price_bands import sample_prints
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.incoming import enter
@@ -48,7 +48,7 @@ from exchange.engine.reference.orders.market_cost import release_reach
 from exchange.engine.reference.orders.reduce_only import note_position
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.risk.order_checks.order_holds import is_held
-from exchange.engine.reference.risk.prices.marks import mark_of
+from exchange.engine.reference.risk.prices.marks import last_or_reference_price
 from exchange.engine.reference.state import Listing, State, awaits_regular_hours
 from exchange.model.enums import CancelReason, OrdType, Phase, Side
 from exchange.model.event import Restated, TermsChanged, Triggered
@@ -76,7 +76,7 @@ def first_stop_price(listing: Listing, side: int, terms: OrderTerms) -> int:
 
     0 if there is neither; it may lie outside the range of prices.
     """
-    price = terms.activation_price or mark_of(listing)
+    price = terms.activation_price or last_or_reference_price(listing)
     if terms.stop_price or not price:
         return terms.stop_price
     return trailed(side, listing.instrument.tick_size, price, terms.trail, terms.trail_unit)
@@ -150,7 +150,7 @@ def show_supplied(listing: Listing) -> None:
             if not awaits_regular_hours(listing, order, order.terms):
                 _mark(listing, order, price, price)
                 listing.book.touch()
-    last = mark_of(listing) if listing.last_price and supplied.mark_price else 0
+    last = last_or_reference_price(listing) if listing.last_price and supplied.mark_price else 0
     for order in listing.stops.reached_by(last, ON_TRADE) if last else ():
         if order.terms.trigger_protect_bp and _heeds(listing, order, last):
             _mark(listing, order, last, last)
@@ -180,7 +180,7 @@ def _last(listing: Listing, order: Order) -> int:
         return listing.supplied.mark.index_price
     if order.flags & ON_MARK and listing.supplied.mark.mark_price:
         return listing.supplied.mark.mark_price
-    last = mark_of(listing) if listing.last_price else 0
+    last = last_or_reference_price(listing) if listing.last_price else 0
     return last if _heeds(listing, order, last) else 0
 
 

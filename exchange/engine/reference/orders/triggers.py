@@ -29,9 +29,11 @@ from exchange.engine.reference.orders.quotes import pull_tripped_quotes
 from exchange.engine.reference.orders.reduce_only import trim
 from exchange.engine.reference.orders.stops import release_stops, take_prints
 from exchange.engine.reference.perpetuals.review import review_pools
-from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import fit_account
-from exchange.engine.reference.risk.kill_switches.runaway import review_touched
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import (
+    trim_reduce_only_account,
+)
+from exchange.engine.reference.risk.kill_switches.runaway_limits import review_runaway_counts
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Phase
 from exchange.model.versions.rules_version import RULES_10
@@ -43,7 +45,7 @@ def follow(state: State, out: Emitter) -> None:
     """Carry out the after-effects of the running command."""
     for account_id, instrument_id in sorted(state.moved):
         trim(state, out, account_id, instrument_id)
-        fit_account(state, out, account_id, instrument_id)
+        trim_reduce_only_account(state, out, account_id, instrument_id)
         state.calls_touched.add(instrument_id)
     _protect(state, out)
     again = _follow_books(state, out)
@@ -63,7 +65,7 @@ def _needs_protection(state: State) -> bool:
 
 def _protect(state: State, out: Emitter) -> None:
     pull_tripped_quotes(state, out)
-    review_touched(state, out)
+    review_runaway_counts(state, out)
     follow_underlyings(state, out)
     if state.perpetuals.touched:
         review_pools(state, out)

@@ -8,11 +8,11 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.risk.account_value.valuation import (
-    appraise,
     leg_of,
+    missing_call_cover,
     open_quantities,
-    opened_by,
-    uncovered,
+    position_for_side,
+    value_account,
 )
 from exchange.engine.reference.state import State
 from exchange.model.enums import CancelReason, OrderFlag, Side
@@ -48,7 +48,7 @@ def fit_to_position(state: State, out: Emitter, orders: list[Order], reason: Can
         if not order.leaves_qty or order.is_suspended or order.flags & OrderFlag.REDUCE_ONLY:
             continue
         listing = state.listings[order.instrument_id]
-        held = opened_by(state, order.account_id, listing, order.side)
+        held = position_for_side(state, order.account_id, listing, order.side)
         buys, sells = open_quantities(state, order.account_id, order.instrument_id)
         excess = buys - max(-held, 0) if order.side == Side.BUY else sells - max(held, 0)
         shrink_by(state, out, order, excess, reason)
@@ -85,8 +85,8 @@ def _is_unfunded(state: State, order: Order) -> bool:
         if leg.low >= 0 if listing.underlying else not listing.options:
             return False
         if not is_put:
-            return uncovered(state, account_id, listing) > 0
+            return missing_call_cover(state, account_id, listing) > 0
     asset = instrument.base_asset if instrument.base_asset and not is_buy else instrument.currency
-    worth = appraise(state, account_id, asset)
+    worth = value_account(state, account_id, asset)
     buys_put_back = is_buy and is_put and leg.high <= 0
     return worth.reserved - (worth.secured if buys_put_back else 0) > worth.cash

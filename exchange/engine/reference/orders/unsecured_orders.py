@@ -8,13 +8,16 @@ from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.unfunded import shrink_by
-from exchange.engine.reference.risk.account_limits.family_limits import family_credit
-from exchange.engine.reference.risk.account_value.collateral import collateral
-from exchange.engine.reference.risk.account_value.lagging_positions import credit_used, lag_of
-from exchange.engine.reference.risk.account_value.pool_losses import opening_qty
-from exchange.engine.reference.risk.prices.asset_rates import is_valued_by
+from exchange.engine.reference.risk.account_limits.sub_account_limits import family_credit
+from exchange.engine.reference.risk.account_value.collateral import value_collateral
+from exchange.engine.reference.risk.account_value.lagging_positions import (
+    credit_used,
+    price_lag_charge,
+)
+from exchange.engine.reference.risk.account_value.pool_lending_losses import opening_qty
+from exchange.engine.reference.risk.prices.asset_rates import rate_depends_on
 from exchange.engine.reference.risk.prices.lending_price import far_lending_price
-from exchange.engine.reference.risk.prices.marks import quoted_mark
+from exchange.engine.reference.risk.prices.marks import valuation_price
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, OrderFlag, Side
 from exchange.model.money.risk import AccountType
@@ -42,7 +45,7 @@ def _exposed_orders(state: State, moved: Listing) -> Iterator[Order]:
         return
     for listing in (moved, *moved.options.values()):
         if not listing.instrument.base_asset and (price := far_lending_price(state, listing)):
-            side = Side.BUY if price < quoted_mark(listing) else Side.SELL
+            side = Side.BUY if price < valuation_price(listing) else Side.SELL
             number = listing.instrument.instrument_id
             yield from state.open_orders.select(instrument_id=number, side=side)
     if moved.instrument.base_asset:
@@ -53,7 +56,7 @@ def _exposed_orders(state: State, moved: Listing) -> Iterator[Order]:
 
 def _depends_on(state: State, pair: Listing, moved: Listing) -> bool:
     coin, currency = pair.instrument.base_asset, pair.instrument.currency
-    is_valued = is_valued_by(state, coin, moved) or is_valued_by(state, currency, moved)
+    is_valued = rate_depends_on(state, coin, moved) or rate_depends_on(state, currency, moved)
     shares_coin = moved.instrument.base_asset in {coin, currency}
     return bool(coin) and (shares_coin or is_valued)
 
@@ -108,8 +111,8 @@ def _is_secured(state: State, account_id: int, listing: Listing) -> bool:
     if not (is_margin or limits.credit_limit):
         return True
     currency = listing.instrument.currency
-    lag = lag_of(state, limits, currency, with_latest=False)
-    worth = collateral(state, account_id, currency)
+    lag = price_lag_charge(state, limits, currency, with_latest=False)
+    worth = value_collateral(state, account_id, currency)
     if is_margin and lag.margin > max(worth.spare(limits), 0):
         return False
     used, (others, family_limit) = credit_used(worth), family_credit(state, account_id, listing)

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from exchange.engine.reference.book.availability import price_taken
+from exchange.engine.reference.book.executable_qty import price_taken
 from exchange.engine.reference.book.stop_index import IF_TOUCHED, TRIGGER_FLAGS
 from exchange.engine.reference.control.order_entry import refuse_in_session
 from exchange.engine.reference.control.phase_table import NOT_REFUSED
@@ -29,16 +29,16 @@ from exchange.engine.reference.orders.terms_validation import (
     refuse_terms,
 )
 from exchange.engine.reference.perpetuals.order_checks import refuse_perpetual_order
-from exchange.engine.reference.risk.account_limits.rate import is_rate_exceeded
-from exchange.engine.reference.risk.order_checks.entry_bands import breaks_static_band
+from exchange.engine.reference.risk.account_limits.order_rate import is_rate_exceeded
 from exchange.engine.reference.risk.order_checks.pre_trade import (
     is_order_restricted,
     is_outside_collar,
     is_over_account_notional,
     is_over_account_qty,
-    refuse_new,
+    refuse_new_exposure,
 )
-from exchange.engine.reference.risk.prices.marks import mark_of
+from exchange.engine.reference.risk.order_checks.static_band_and_collar import breaks_static_band
+from exchange.engine.reference.risk.prices.marks import last_or_reference_price
 from exchange.engine.reference.state import Listing, State, awaits_regular_hours
 from exchange.model.command import NewOrder
 from exchange.model.enums import (
@@ -147,7 +147,7 @@ def _refuse_risk(
     reason = (
         refuse_by_price(state, listing, order, offer) if listing.is_guarded and not waits else 0
     )
-    reason = reason or refuse_new(state, listing, order, terms)
+    reason = reason or refuse_new_exposure(state, listing, order, terms)
     return reason or (refuse_perpetual_order(state, order, terms) if listing.perpetual else 0)
 
 
@@ -178,7 +178,7 @@ def valued_at(listing: Listing, side: int, price: int, stop_price: int) -> int:
     """
     if price and side == Side.BUY:
         return price
-    return max(price, mark_of(listing), 0 if price else stop_price)
+    return max(price, last_or_reference_price(listing), 0 if price else stop_price)
 
 
 def is_notional_too_large(listing: Listing, price: int, qty: int) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.perpetuals.books import Backstop
 from exchange.engine.reference.perpetuals.insurance import fund_means
-from exchange.engine.reference.perpetuals.pools import PoolWorth
+from exchange.engine.reference.perpetuals.pools import PoolValuation
 from exchange.engine.reference.state import Listing, State
 from exchange.model.units import DAY_NS
 from exchange.model.versions.rules_version import RULES_11
@@ -15,7 +15,7 @@ def backstop_of(state: State, listing: Listing) -> Backstop:
     return state.perpetuals.backstops[listing.instrument.instrument_id]
 
 
-def realised_deficit(worth: PoolWorth) -> int:
+def realised_deficit(worth: PoolValuation) -> int:
     """The part of a pool's deficit that closed positions left, and that a budget has borne."""
     return max(-max(worth.balance, worth.equity), 0)
 
@@ -47,7 +47,7 @@ def charge_budget(state: State, listing: Listing, amount: int) -> None:
         backstop.spent += amount
 
 
-def carries(state: State, listing: Listing, worth: PoolWorth) -> bool:
+def carries(state: State, listing: Listing, worth: PoolValuation) -> bool:
     """Whether the fund carries a pool's deficit, so that it waits for orders in the book."""
     backstop, wait_ns = backstop_of(state, listing), listing.contract.terms.backstop_ns
     if state.rules_version < RULES_11 or worth.equity >= 0 or not wait_ns:

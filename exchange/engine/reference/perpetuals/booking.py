@@ -19,7 +19,7 @@ from exchange.engine.reference.perpetuals.pools import (
     qty_of,
     worth_of,
 )
-from exchange.engine.reference.risk.risk_books import Holding
+from exchange.engine.reference.risk.risk_state import PositionCost
 from exchange.engine.reference.state import State
 from exchange.errors import InvariantViolation
 from exchange.model.money.perpetual import PositionSideChanged
@@ -68,7 +68,7 @@ def change_position(
 def trade_position(state: State, position: PerpetualPosition, qty: int, price: int) -> int:
     """Let a position buy a signed quantity; returns the P&L that this realises."""
     value = qty * price * state.listings[position.instrument_id].scale
-    own = Holding(cost=cost_of(state, position))
+    own = PositionCost(cost=cost_of(state, position))
     realised = close_out(own, qty_of(state, position), qty, value)
     change_position(state, position, qty, value + realised, realised)
     return realised

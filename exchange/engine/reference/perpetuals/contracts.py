@@ -16,8 +16,8 @@ from exchange.engine.reference.perpetuals.funding import book_funding, schedule_
 from exchange.engine.reference.perpetuals.insurance import fund_means
 from exchange.engine.reference.perpetuals.pools import holders, qty_of, worth_of
 from exchange.engine.reference.perpetuals.review import review_holders
-from exchange.engine.reference.risk.margin_calls.sweep import expire_supplied
-from exchange.engine.reference.risk.order_checks.shortfall import needs_text
+from exchange.engine.reference.risk.margin_calls.sweep_timer import expire_supplied
+from exchange.engine.reference.risk.order_checks.rejection_details import needs_text
 from exchange.engine.reference.risk.prices.price_guard import restart_guard
 from exchange.engine.reference.state import Listing, State
 from exchange.model.market.instrument import Instrument

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from fractions import Fraction
 
-from exchange.engine.reference.book.availability import price_taken
+from exchange.engine.reference.book.executable_qty import price_taken
 from exchange.engine.reference.book.matching import match
 from exchange.engine.reference.book.order import Order
-from exchange.engine.reference.book.trade import NO_AGGRESSOR, Print, execute
+from exchange.engine.reference.book.trade import NO_AGGRESSOR, MatchedTrade, execute
 from exchange.engine.reference.control.timers import TimerKind, later
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.fences.paused_pools import has_paused_position, is_paused
@@ -32,7 +32,7 @@ from exchange.engine.reference.perpetuals.insurance import (
 from exchange.engine.reference.perpetuals.margin_warnings import warn, warn_some
 from exchange.engine.reference.perpetuals.order_checks import price_through
 from exchange.engine.reference.perpetuals.pools import (
-    PoolWorth,
+    PoolValuation,
     cost_of,
     holders,
     open_positions,
@@ -45,9 +45,11 @@ from exchange.engine.reference.perpetuals.pools import (
     worth_of,
 )
 from exchange.engine.reference.perpetuals.review import review_pools
-from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import fit_account
+from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import (
+    trim_reduce_only_account,
+)
 from exchange.engine.reference.risk.margin_calls.forced_orders import (
-    Forced,
+    ForcedOrder,
     accept_forced,
     forced_qty,
 )
@@ -154,7 +156,9 @@ def _step(state: State, out: Emitter, pool: Pool) -> bool:
     return False
 
 
-def _note_forced(state: State, out: Emitter, position: PerpetualPosition, was: PoolWorth) -> None:
+def _note_forced(
+    state: State, out: Emitter, position: PerpetualPosition, was: PoolValuation
+) -> None:
     if state.rules_version >= RULES_11:
         position.forced_trade_id = state.last_trade_id
         loss = realised_deficit(worth_of(state, position.pool)) - realised_deficit(was)
@@ -184,7 +188,7 @@ def _cancel_orders(state: State, out: Emitter, position: PerpetualPosition) -> N
             out.emit(Restated(CancelReason.FORCED_LIQUIDATION.value, order.state()))
 
 
-def _reach(state: State, position: PerpetualPosition, worth: PoolWorth) -> int:
+def _reach(state: State, position: PerpetualPosition, worth: PoolValuation) -> int:
     """How far through the mark the pool, and in a deficit the fund, can pay for closing.
 
     What the fund lacks falls on the position that lost it, so those who gained it bear it.
@@ -199,7 +203,11 @@ def _reach(state: State, position: PerpetualPosition, worth: PoolWorth) -> int:
 
 
 def _order(
-    state: State, out: Emitter, position: PerpetualPosition, worth: PoolWorth, forced: Forced
+    state: State,
+    out: Emitter,
+    position: PerpetualPosition,
+    worth: PoolValuation,
+    forced: ForcedOrder,
 ) -> Order:
     listing = state.listings[position.instrument_id]
     head = (position.account_id, position.instrument_id, state.last_order_id + 1, forced.qty)
@@ -208,7 +216,7 @@ def _order(
     return _accept(state, out, position, forced)
 
 
-def _accept(state: State, out: Emitter, position: PerpetualPosition, forced: Forced) -> Order:
+def _accept(state: State, out: Emitter, position: PerpetualPosition, forced: ForcedOrder) -> Order:
     listing = state.listings[position.instrument_id]
     if position.side:
         forced = forced._replace(flags=forced.flags | OrderFlag.REDUCE_ONLY.value)
@@ -224,15 +232,15 @@ def _cross(state: State, out: Emitter, pool: Pool, orders: tuple[Order, Order], 
     """Let a pool's forced order trade with another of the same size."""
     buy, sell = sorted(orders, key=lambda x: x.side != Side.BUY)
     state.perpetuals.liquidated = pool
-    execute(state, out, Print(buy, sell, price, buy.order_qty, NO_AGGRESSOR))
+    execute(state, out, MatchedTrade(buy, sell, price, buy.order_qty, NO_AGGRESSOR))
     state.perpetuals.liquidated = None
 
 
-def _offset(state: State, out: Emitter, position: PerpetualPosition, worth: PoolWorth) -> bool:
+def _offset(state: State, out: Emitter, position: PerpetualPosition, worth: PoolValuation) -> bool:
     """Close a cross long and short against each other. That frees margin and costs nothing."""
     listing, other = state.listings[position.instrument_id], other_side(state, position)
     qty = forced_qty(listing, min(abs(position.side_qty), abs(other.side_qty)))
-    closing = Forced(qty if position.side_qty < 0 else -qty, "LIQ", "liquidation", _DARK)
+    closing = ForcedOrder(qty if position.side_qty < 0 else -qty, "LIQ", "liquidation", _DARK)
     own = _order(state, out, position, worth, closing)
     met = _order(state, out, other, worth, closing._replace(qty=-closing.qty))
     _cross(state, out, position.pool, (own, met), listing.contract.mark)
@@ -240,7 +248,7 @@ def _offset(state: State, out: Emitter, position: PerpetualPosition, worth: Pool
 
 
 def _close_in_book(
-    state: State, out: Emitter, position: PerpetualPosition, worth: PoolWorth
+    state: State, out: Emitter, position: PerpetualPosition, worth: PoolValuation
 ) -> bool:
     listing, held = state.listings[position.instrument_id], qty_of(state, position)
     terms, mark, lot = listing.contract.terms, listing.contract.mark, listing.instrument.lot_size
@@ -260,7 +268,7 @@ def _close_in_book(
     )
     if not (qty and price_taken(state, listing, side, limit, qty)):
         return False
-    order = _order(state, out, position, worth, Forced(sign * qty, "LIQ", "liquidation"))
+    order = _order(state, out, position, worth, ForcedOrder(sign * qty, "LIQ", "liquidation"))
     order.cap_price, state.perpetuals.liquidated = limit, position.pool
     match(state, out, listing, order)
     state.perpetuals.liquidated = None
@@ -281,7 +289,9 @@ def _awaits_hand_over(state: State, wallet_id: int) -> bool:
     return any(x.wallet_id == wallet_id and has_paused_position(state, n) for n, x in contracts)
 
 
-def _deleverage(state: State, out: Emitter, position: PerpetualPosition, worth: PoolWorth) -> bool:
+def _deleverage(
+    state: State, out: Emitter, position: PerpetualPosition, worth: PoolValuation
+) -> bool:
     if worth.equity >= 0 or _awaits_hand_over(state, position.wallet_id):
         return False
     listing, held = state.listings[position.instrument_id], qty_of(state, position)
@@ -294,9 +304,9 @@ def _deleverage(state: State, out: Emitter, position: PerpetualPosition, worth: 
     others = worth_of(state, other.pool)
     most = others.equity // (qty * listing.scale) // tick
     price = price_through(listing, -sign, max(min(wanted, most), 0) * tick)
-    own = _order(state, out, position, worth, Forced(sign * qty, "LIQ", "liquidation", _DARK))
-    met = _accept(state, out, other, Forced(-sign * qty, "ADL", "adl", _DARK))
+    own = _order(state, out, position, worth, ForcedOrder(sign * qty, "LIQ", "liquidation", _DARK))
+    met = _accept(state, out, other, ForcedOrder(-sign * qty, "ADL", "adl", _DARK))
     _cross(state, out, position.pool, (own, met), price)
     _note_forced(state, out, other, others)
-    fit_account(state, out, other.account_id, other.instrument_id)
+    trim_reduce_only_account(state, out, other.account_id, other.instrument_id)
     return True

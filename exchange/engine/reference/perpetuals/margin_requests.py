@@ -27,8 +27,8 @@ from exchange.engine.reference.perpetuals.pools import (
     worth_of,
 )
 from exchange.engine.reference.perpetuals.position_mode import judge_mode, set_mode
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
-from exchange.engine.reference.risk.order_checks.shortfall import needs_text
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
+from exchange.engine.reference.risk.order_checks.rejection_details import needs_text
 from exchange.engine.reference.state import State
 from exchange.model.money.perpetual import (
     LeverageChanged,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from exchange.engine.reference.book.availability import price_taken
+from exchange.engine.reference.book.executable_qty import price_taken
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.fences.paused_pools import is_paused
@@ -26,8 +26,12 @@ from exchange.engine.reference.perpetuals.pools import (
     worst_of,
     worth_of,
 )
-from exchange.engine.reference.risk.edition import trades_by_edition
-from exchange.engine.reference.risk.order_checks.shortfall import cash_text, needs_text, price_text
+from exchange.engine.reference.risk.edition import has_trading_edition
+from exchange.engine.reference.risk.order_checks.rejection_details import (
+    cash_text,
+    needs_text,
+    price_text,
+)
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, TimeInForce
@@ -191,7 +195,7 @@ def _of_relatives(state: State, position: PerpetualPosition) -> list[int]:
 def splits_tiers(state: State, position: PerpetualPosition, value: int) -> str:
     """Why one owner's pools would need much less maintenance margin than a single one, or ""."""
     others = _of_relatives(state, position) if value else []
-    if not (any(others) and trades_by_edition(state, UNSPLIT_TIERS_EDITIONS)):
+    if not (any(others) and has_trading_edition(state, UNSPLIT_TIERS_EDITIONS)):
         others = []
     if not (others or (value and position.side and position.is_isolated)):
         return ""

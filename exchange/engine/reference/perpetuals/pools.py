@@ -22,7 +22,7 @@ from exchange.model.orders.position_side import position_side_of
 _AMOUNT_MAX = 1 << 190
 
 
-class PoolWorth(msgspec.Struct, gc=False):
+class PoolValuation(msgspec.Struct, gc=False):
     """The equity and margin requirements of a perpetuals margin pool at the marks.
 
     `funding_owed` is fixed but not booked, and not in `equity`.
@@ -161,10 +161,10 @@ def holders(state: State, instrument_id: int) -> list[PerpetualPosition]:
     return [x for x in positions if qty_of(state, x)]
 
 
-def worth_of(state: State, pool: Pool) -> PoolWorth:
+def worth_of(state: State, pool: Pool) -> PoolValuation:
     """Value a pool."""
     balance = state.perpetuals.balance(pool)
-    worth = PoolWorth(balance, balance)
+    worth = PoolValuation(balance, balance)
     for position in open_positions(state, pool):
         listing, value = state.listings[position.instrument_id], abs(value_of(state, position))
         worth.equity += unrealised_of(state, position)
@@ -213,7 +213,7 @@ def worst_of(sides: dict[int, SideOrders]) -> int:
     return max(sides[1].worst, sides[-1].worst)
 
 
-def commitments_of(state: State, pool: Pool, worth: PoolWorth, without: int = 0) -> Commitments:
+def commitments_of(state: State, pool: Pool, worth: PoolValuation, without: int = 0) -> Commitments:
     """An isolated position pays for the orders that close it; the wallet for all that can open."""
     cost, initial, maintenance = worth.funding_owed, 0, 0
     for position in state.perpetuals.of_account(pool.account_id):

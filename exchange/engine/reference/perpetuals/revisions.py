@@ -27,8 +27,8 @@ from exchange.engine.reference.perpetuals.pools import (
     qty_of,
     worth_of,
 )
-from exchange.engine.reference.risk.order_checks.shortfall import needs_text
-from exchange.engine.reference.risk.risk_books import VENUE
+from exchange.engine.reference.risk.order_checks.rejection_details import needs_text
+from exchange.engine.reference.risk.risk_state import VENUE_ACCOUNT_ID
 from exchange.engine.reference.state import State
 from exchange.model.money.risk_event import VariationSettled
 from exchange.model.orders.position_side import side_holding
@@ -136,6 +136,6 @@ def _pay(
 ) -> None:
     (realised, fee), key = amounts, (position.account_id, record.instrument_id)
     state.perpetuals.add(position.pool, realised - fee)
-    state.risk.add_cash(VENUE, record.currency, fee)
+    state.risk.add_cash(VENUE_ACCOUNT_ID, record.currency, fee)
     if realised:
         out.emit(VariationSettled(*key, record.price, 0, realised, record.currency))

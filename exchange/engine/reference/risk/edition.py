@@ -19,7 +19,7 @@ def has_edition(state: State, values: tuple[bytes, ...]) -> bool:
     return record.value in values
 
 
-def trades_by_edition(state: State, values: tuple[bytes, ...]) -> bool:
+def has_trading_edition(state: State, values: tuple[bytes, ...]) -> bool:
     """Whether the venue's edition, or else a simulation's, is one of `values`.
 
     It selects trading rules of rules version 12, and is false before that version.

@@ -24,16 +24,16 @@ from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.idempotency import NAMING
 from exchange.engine.reference.orders.removal import cancel_all
-from exchange.engine.reference.risk.account_value.collateral import collateral
-from exchange.engine.reference.risk.account_value.valuation import Worth, appraise
-from exchange.engine.reference.risk.kill_switches.runaway_counters import set_aside
-from exchange.engine.reference.risk.margin_calls.sweep import expire_supplied, schedule_sweep
+from exchange.engine.reference.risk.account_value.collateral import value_collateral
+from exchange.engine.reference.risk.account_value.valuation import AccountValuation, value_account
+from exchange.engine.reference.risk.kill_switches.runaway_counters import remove_from_runaway_pnl
+from exchange.engine.reference.risk.margin_calls.sweep_timer import expire_supplied, schedule_sweep
 from exchange.engine.reference.risk.order_checks.order_holds import has_holds_in
-from exchange.engine.reference.risk.prices.asset_rates import is_valued_by
+from exchange.engine.reference.risk.prices.asset_rates import rate_depends_on
 from exchange.engine.reference.risk.prices.lending_price import far_lending_price
-from exchange.engine.reference.risk.prices.marks import mark_of
-from exchange.engine.reference.risk.prices.price_guard import lapsed, restart_guard
-from exchange.engine.reference.risk.risk_books import Holding
+from exchange.engine.reference.risk.prices.marks import last_or_reference_price
+from exchange.engine.reference.risk.prices.price_guard import lapsed_guard, restart_guard
+from exchange.engine.reference.risk.risk_state import PositionCost
 from exchange.engine.reference.shards import parcel as p
 from exchange.engine.reference.shards.backing import backing
 from exchange.engine.reference.shards.moved_credit import moved_credit
@@ -146,28 +146,30 @@ def _account_fault(state: State, listing: Listing, account_id: int, *, has_order
         return "is in debt; fund it" if owes and (position or has_orders) else ""
     if instrument.base_asset:
         assets = state.risk.cash.get(account_id, ())
-        needs_pair = has_orders or any(is_valued_by(state, asset, listing) for asset in assets)
+        needs_pair = has_orders or any(rate_depends_on(state, asset, listing) for asset in assets)
         return "needs the pair for its margin" if needs_pair else ""
     if not (position or has_orders):
         return ""
-    is_short = collateral(state, account_id, instrument.currency).spare(limits) < 0
+    is_short = value_collateral(state, account_id, instrument.currency).spare(limits) < 0
     return "is below its initial margin; fund it" if is_short else ""
 
 
 def _export(state: State, out: Emitter, command: ExportSymbol) -> None:
     number, listing = command.instrument_id, state.listings[command.instrument_id]
     cancel_all(state, out, _session_orders(state, command), CancelReason.CANCEL_ON_DISCONNECT)
-    set_aside(state, listing)
+    remove_from_runaway_pnl(state, listing)
     orders = _open_orders(state, command)
     parcel, annex = _parcel_of(state, listing, orders), _annex_of(listing)
     holders = {
         account_id
         for account_id, held in state.risk.holdings.items()
-        if state.position(account_id, number) or held.get(number, Holding()) != Holding()
+        if state.position(account_id, number) or held.get(number, PositionCost()) != PositionCost()
     }
     involved = holders | {order.account_id for order in orders}
     assets = (listing.instrument.currency, listing.instrument.base_asset)
-    before = {one: [appraise(state, one, asset) for asset in assets if asset] for one in involved}
+    before = {
+        one: [value_account(state, one, asset) for asset in assets if asset] for one in involved
+    }
     cancel_all(state, out, orders, CancelReason.MOVED)
     for order in orders:  # a retry is then rejected with SYMBOL_MOVED, and sent to the new shard
         key = order.id_key
@@ -227,7 +229,7 @@ def _parcel_of(state: State, listing: Listing, orders: list[Order]) -> p.Parcel:
     exits = (row for _, rows in sorted(state.brackets.exits.items()) for row in rows)
     valuation, mark = listing.guard.valuation, listing.supplied.mark.mark_price
     if mark and state.rules_version >= RULES_11:
-        valuation = lapsed(listing, mark)
+        valuation = lapsed_guard(listing, mark)
     return p.Parcel(
         head=[head],
         trail=[TrailRow(number, *trade) for trade in session.trail],
@@ -319,19 +321,19 @@ def _take_account(
     out: Emitter,
     command: ExportSymbol,
     account_id: int,
-    before: list[Worth],
+    before: list[AccountValuation],
     *,
     takes_base: bool,
 ) -> p.MovedAccount:
     """Take out a holding, and the funds that it and the canceled orders needed."""
     listing, key = state.listings[command.instrument_id], (account_id, command.instrument_id)
     instrument, why = listing.instrument, (SHARD_OPERATOR, command.reason)
-    held = state.risk.holdings.get(account_id, {}).get(command.instrument_id, Holding())
+    held = state.risk.holdings.get(account_id, {}).get(command.instrument_id, PositionCost())
     qty, figures = state.position(*key), astuple(held)
     held.cost = held.realised = held.opened_qty = 0
     if qty:
         state.move_position(*key, -qty)
-        out.emit(PositionAdjusted(*key, -qty, mark_of(listing), 0, *why))
+        out.emit(PositionAdjusted(*key, -qty, last_or_reference_price(listing), 0, *why))
     assets, amounts = (instrument.currency, instrument.base_asset), [0, 0]
     is_long = qty >= 0
     for at, worth in enumerate(before):

@@ -11,7 +11,7 @@ from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.record_store import judge_put, next_version, write_record
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.retirement.retire import start_retiring
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
 from exchange.engine.reference.state import State
 from exchange.model.market.instrument import CURRENCY_PATTERN
 from exchange.model.reject import RejectReason as R

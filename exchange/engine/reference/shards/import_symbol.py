@@ -9,7 +9,7 @@ from msgspec.structs import astuple, replace
 from exchange.engine.reference.accounts.cash import book_cash
 from exchange.engine.reference.book.late_trades import LateMinute
 from exchange.engine.reference.book.order import Order
-from exchange.engine.reference.book.stop_index import Triggered
+from exchange.engine.reference.book.stop_index import TriggeredStop
 from exchange.engine.reference.control import record_store
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.control.day_end import expire_day_orders, roll_over
@@ -31,9 +31,12 @@ from exchange.engine.reference.orders.removal import cancel, cancel_all, expire
 from exchange.engine.reference.orders.stops import STOPS
 from exchange.engine.reference.orders.validation import PRICED, is_killed
 from exchange.engine.reference.retirement.retire import retire_recent
-from exchange.engine.reference.risk.margin_calls.sweep import schedule_sweep
-from exchange.engine.reference.risk.prices.marks import mark_of
-from exchange.engine.reference.risk.prices.price_guard import publish, take_edition
+from exchange.engine.reference.risk.margin_calls.sweep_timer import schedule_sweep
+from exchange.engine.reference.risk.prices.marks import last_or_reference_price
+from exchange.engine.reference.risk.prices.price_guard import (
+    apply_default_protection,
+    publish_guard,
+)
 from exchange.engine.reference.shards.export_symbol import active_listings
 from exchange.engine.reference.shards.moved_credit import above_credit_share
 from exchange.engine.reference.shards.parcel import (
@@ -128,8 +131,8 @@ def _import(state: State, out: Emitter, command: ImportSymbol) -> None:
     _take_session(state, out, listing, parcel, command)
     for valuation in parcel.valuations:
         number = listing.instrument.instrument_id
-        publish(state, out, listing, replace(valuation, instrument_id=number))
-    take_edition(state, out, listing)
+        publish_guard(state, out, listing, replace(valuation, instrument_id=number))
+    apply_default_protection(state, out, listing)
     _take_annex(state, listing, annex)
     set_step_timer(state, listing)
     _take_accounts(state, out, listing, parcel, command)
@@ -276,7 +279,7 @@ def _take_accounts(
             held.opened_qty += row.opened_qty
         if row.qty:
             state.move_position(*key, row.qty)
-            figures = (row.qty, mark_of(listing), state.position(*key))
+            figures = (row.qty, last_or_reference_price(listing), state.position(*key))
             out.emit(risk_event.PositionAdjusted(*key, *figures, *why))
         for money in ((instrument.currency, row.cash), (instrument.base_asset, row.base)):
             if money[1]:
@@ -367,7 +370,7 @@ def _take_places(
     for stop in parcel.triggered:
         order = orders[stop.order_id]
         listing.stops.add_triggered(
-            order, Triggered(stop.passed, order.order_id, stop.trigger_price)
+            order, TriggeredStop(stop.passed, order.order_id, stop.trigger_price)
         )
     for order in orders.values():
         if order.is_waiting and order.order_id not in listing.stops.orders:

@@ -8,11 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from exchange.engine.reference.risk.account_value.collateral import collateral
-from exchange.engine.reference.risk.account_value.lagging_positions import lag_of
-from exchange.engine.reference.risk.account_value.valuation import Worth, appraise
-from exchange.engine.reference.risk.order_checks.shortfall import cash_text
-from exchange.engine.reference.risk.prices.asset_rates import in_root, to_root, whole_price
+from exchange.engine.reference.risk.account_value.collateral import value_collateral
+from exchange.engine.reference.risk.account_value.lagging_positions import price_lag_charge
+from exchange.engine.reference.risk.account_value.valuation import AccountValuation, value_account
+from exchange.engine.reference.risk.order_checks.rejection_details import cash_text
+from exchange.engine.reference.risk.prices.asset_rates import (
+    display_unit_price,
+    to_root,
+    value_in_root,
+)
 from exchange.engine.reference.shards.parcel import MovedAccount
 from exchange.engine.reference.state import Listing, State
 from exchange.model.market.instrument import Instrument
@@ -21,19 +25,22 @@ from exchange.model.versions.rules_version import RULES_12
 
 
 def moved_credit(
-    state: State, listing: Listing, row: MovedAccount, before: list[Worth]
+    state: State, listing: Listing, row: MovedAccount, before: list[AccountValuation]
 ) -> MovedAccount | None:
     """The figures of a limited account whose holding, orders and funds have just been taken out."""
     limits, instrument = state.risk.account_limits.get(row.account_id), listing.instrument
-    is_divided = state.risk.shares > 1 and state.rules_version >= RULES_12
+    is_divided = state.risk.shard_count > 1 and state.rules_version >= RULES_12
     if not (is_divided and before and limits and limits.credit_limit):
         return None
-    after = appraise(state, row.account_id, instrument.currency)
+    after = value_account(state, row.account_id, instrument.currency)
     exposure, equity = before[0].worst - after.worst, before[0].equity - after.equity
     if instrument.base_asset:  # orders in a pair use credit for what their funds do not cover
-        coins = before[1].reserved - appraise(state, row.account_id, instrument.base_asset).reserved
+        coins = (
+            before[1].reserved
+            - value_account(state, row.account_id, instrument.base_asset).reserved
+        )
         exposure += max(before[0].reserved - after.reserved - row.cash, 0)
-        exposure += to_root(max(coins - row.base, 0), whole_price(listing))
+        exposure += to_root(max(coins - row.base, 0), display_unit_price(listing))
     if exposure <= 0 <= equity:
         return None
     return MovedAccount(row.account_id, row.member_id, 0, exposure, 0, 0, equity, 0)
@@ -73,10 +80,14 @@ def _used(state: State, account_id: int, instrument: Instrument, row: MovedAccou
     currency, limits = instrument.currency, state.risk.account_limits.get(account_id)
     worst, equity = (row.cost, row.cash) if row else (0, 0)
     if instrument.base_asset or account_id in state.risk.margin_accounts:
-        pool = collateral(state, account_id, currency)
-        worst = pool.worst + in_root(state, worst, currency)
-        equity = pool.equity + in_root(state, equity, currency)
+        pool = value_collateral(state, account_id, currency)
+        worst = pool.worst + value_in_root(state, worst, currency)
+        equity = pool.equity + value_in_root(state, equity, currency)
     else:
-        worth = appraise(state, account_id, currency)
+        worth = value_account(state, account_id, currency)
         worst, equity = worst + worth.worst, equity + worth.equity
-    return worst + max(-equity, 0) + (lag_of(state, limits, currency).credit if limits else 0)
+    return (
+        worst
+        + max(-equity, 0)
+        + (price_lag_charge(state, limits, currency).credit if limits else 0)
+    )

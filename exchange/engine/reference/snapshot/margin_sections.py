@@ -15,7 +15,7 @@ from exchange.engine.reference.control.matching_state import (
     TopOrder,
     no_matching_state,
 )
-from exchange.engine.reference.risk.risk_books import RunawayCounts, RunawayGuard
+from exchange.engine.reference.risk.risk_state import RunawayCounts, RunawayGuard
 from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import Listing, State
 from exchange.model.layout import Layout

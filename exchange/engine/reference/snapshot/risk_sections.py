@@ -12,7 +12,7 @@ import msgspec
 
 from exchange.engine.reference.risk.account_limits.day_trades import load_day_trades
 from exchange.engine.reference.risk.account_limits.limits_in_force import put_account_limits
-from exchange.engine.reference.risk.risk_books import Bucket, Call, Holding
+from exchange.engine.reference.risk.risk_state import OpenMarginCall, PositionCost, TokenBucket
 from exchange.engine.reference.snapshot import rows as r
 from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import State
@@ -100,7 +100,7 @@ def _holding_rows(state: State) -> Iterable[r.HoldingRow]:
 
 
 def _load_holding(state: State, row: r.HoldingRow) -> None:
-    held = Holding(row.cost, row.realised, row.opened_qty)
+    held = PositionCost(row.cost, row.realised, row.opened_qty)
     state.risk.holdings.setdefault(row.account_id, {})[row.instrument_id] = held
 
 
@@ -123,7 +123,7 @@ def _bucket_rows(state: State) -> Iterable[r.BucketRow]:
 
 def _load_bucket(state: State, row: r.BucketRow) -> None:
     kinds = (state.risk.member_buckets, state.risk.session_buckets, state.risk.account_buckets)
-    kinds[min(row.of_session, 2)][row.target_id] = Bucket(row.level, row.ts_ns)
+    kinds[min(row.of_session, 2)][row.target_id] = TokenBucket(row.level, row.ts_ns)
 
 
 def _day_trade_rows(state: State) -> Iterable[r.DayTradeRow]:
@@ -144,7 +144,7 @@ def _call_rows(state: State) -> list[r.CallRow]:
 
 
 def _load_call(state: State, row: r.CallRow) -> None:
-    call = Call(row.account_id, row.currency, row.deadline_ts_ns)
+    call = OpenMarginCall(row.account_id, row.currency, row.deadline_ts_ns)
     state.risk.calls[row.account_id, row.currency] = call
 
 

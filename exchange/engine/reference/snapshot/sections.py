@@ -12,7 +12,7 @@ import msgspec
 
 from exchange.engine.port import KillSwitchView
 from exchange.engine.reference.book.order import Order
-from exchange.engine.reference.book.stop_index import Triggered
+from exchange.engine.reference.book.stop_index import TriggeredStop
 from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.orders.idempotency import RememberedOrder, RememberedRequest
 from exchange.engine.reference.snapshot import rows as r
@@ -128,7 +128,7 @@ def _triggered_rows(state: State) -> Iterable[r.TriggeredRow]:
 
 def _load_triggered(state: State, row: r.TriggeredRow) -> None:
     order = state.orders[row.order_id]
-    triggered = Triggered(row.passed, row.order_id, row.trigger_price)
+    triggered = TriggeredStop(row.passed, row.order_id, row.trigger_price)
     state.listings[order.instrument_id].stops.add_triggered(order, triggered)
 
 

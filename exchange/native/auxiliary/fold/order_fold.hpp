@@ -83,7 +83,7 @@ class OrderFold {
   }
 
  private:
-  // The numbers of the order store's indexes, as in runs.py and names.py.
+  // The numbers of the order store's indexes, as in time_index.py and names.py.
   enum Index { kOrdersAt = 0, kFillsAt = 3, kFillsOfOrders = 6, kTrades = 7 };
   static constexpr int kNeighbourBits = 6;
   static constexpr size_t kRunBytes = 38 * 24, kNameBytes = 32 * 26, kSuffix = 2;

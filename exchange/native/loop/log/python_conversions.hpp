@@ -1,4 +1,4 @@
-// Conversions between the replication machine's structs and the tuples of replication/protocol/grant.py.
+// Conversions between the replication machine's structs and the tuples of replication/protocol/native_grant.py.
 #pragma once
 
 // Python.h must come before the standard headers.

@@ -95,7 +95,9 @@ class ClusterServicer(MaintenanceServicer):
         if request.reference_only and hasattr(self._core, "directory"):  # an arbiter has none
             core = cast("Core", self._core)  # like a snapshot, also on a node that refuses reads
             pieces = directory_parts.encode(core.last_seq, core.directory.parts())
-            for part in self._parts(core.applied_index, await core.feeds.turns.read(pieces)):
+            for part in self._parts(
+                core.applied_index, await core.feeds.read_scheduler.read(pieces)
+            ):
                 yield part
             return
         found = await self._core.state()

@@ -11,7 +11,7 @@ from exchange.model.store.namespaces import POLICIES
 from exchange.model.venue.editions import OLDEST_RULES, parse_edition
 from exchange.model.venue.venue_settings import EDITION, OVERRIDES
 from exchange.model.versions.rules_version import RULES_9, RULES_10, ActivateRules
-from exchange.node_api.servicers.admin_desk import AdminDesk
+from exchange.node_api.servicers.admin_submitter import AdminSubmitter
 from exchange.rpc.call import Call
 from exchange.rpc.managed_records import write_record
 from exchange.rpc.ports import Core
@@ -70,6 +70,6 @@ async def keep_implied_edition(core: Core, call: Call) -> None:
     if directory.rules_version >= RULES_10 or directory.named_edition or not is_home:
         return
     if directory.rules_version < RULES_9:  # which has no records
-        desk = AdminDesk(core)
+        desk = AdminSubmitter(core)
         await desk.submit(ActivateRules(RULES_9, **desk.signature(call, secrets.token_hex(12))))
     await write_record(core, call, POLICIES, EDITION, directory.edition)

@@ -12,15 +12,15 @@ from exchange.rpc.call import Call
 from exchange.rpc.managed_records import write_record
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.header import response_header
-from exchange.sequencer.delay_line import DELAY_US_MAX, Fairness
+from exchange.sequencer.delay_line import DELAY_US_MAX, SpeedBumpSettings
 from exchange.sequencer.latency import BOUNDS_NS, Histogram
 
 POLICY_KEY = "fairness"
 
 
-def fairness_of(records: Records) -> Fairness:
+def fairness_of(records: Records) -> SpeedBumpSettings:
     """The replicated settings. Raises UnreadableRecord."""
-    return records.decoded(POLICIES, POLICY_KEY, Fairness) or Fairness()
+    return records.decoded(POLICIES, POLICY_KEY, SpeedBumpSettings) or SpeedBumpSettings()
 
 
 class LatencyServicer:
@@ -46,7 +46,7 @@ class LatencyServicer:
     ) -> pb.GetFairnessResponse:
         """The settings and the members' delays."""
         core = self._core
-        rows = await core.feeds.turns.read(
+        rows = await core.feeds.read_scheduler.read(
             _summary(member.name, delays)
             for member_id, delays in list(core.latencies.members.items())
             if (member := core.directory.member(member_id))
@@ -68,8 +68,10 @@ class LatencyServicer:
         for name, value in given.items():
             if value > DELAY_US_MAX:
                 raise invalid(name, f"{value} is above {DELAY_US_MAX} microseconds")
-        known = self._core.directory.records.decoded_or(POLICIES, POLICY_KEY, Fairness, Fairness())
-        settings = replace(known or Fairness(), **given)
+        known = self._core.directory.records.decoded_or(
+            POLICIES, POLICY_KEY, SpeedBumpSettings, SpeedBumpSettings()
+        )
+        settings = replace(known or SpeedBumpSettings(), **given)
         await write_record(self._core, call, POLICIES, POLICY_KEY, settings)
         return pb.SetFairnessResponse(header=response_header(self._core), settings=asdict(settings))
 

@@ -12,7 +12,7 @@ from exchange.errors import ClientFault, invalid
 from exchange.model.orders.retirement import HORIZON_S_MAX, RECENT_MAX, IdWindow, SetIdWindow
 from exchange.model.reject import RejectReason
 from exchange.model.versions.rules_version import NEWEST_RULES, ActivateRules
-from exchange.node_api.servicers.admin_desk import AdminDesk
+from exchange.node_api.servicers.admin_submitter import AdminSubmitter
 from exchange.node_api.servicers.cluster.cluster_control import ClusterControlServicer
 from exchange.node_api.servicers.cluster.edition_servicer import keep_implied_edition
 from exchange.rpc.access.principal import operator_of
@@ -36,7 +36,7 @@ class MaintenanceServicer(ClusterControlServicer):
         self, request: pb.UpgradeRulesRequest, call: Call
     ) -> pb.UpgradeRulesResponse:
         """Activate the newest rules version of this build."""
-        desk = AdminDesk(self._market)
+        desk = AdminSubmitter(self._market)
         command = ActivateRules(NEWEST_RULES, **desk.signature(call, request.request_id))
         await keep_implied_edition(self._market, call)
         try:
@@ -81,7 +81,7 @@ class MaintenanceServicer(ClusterControlServicer):
         self, request: pb.SetIdWindowRequest, call: Call
     ) -> pb.SetIdWindowResponse:
         """Change the id window."""
-        desk, asked = AdminDesk(self._market), request.window
+        desk, asked = AdminSubmitter(self._market), request.window
         by = desk.signature(call, request.request_id)
         for field, most in (("horizon_s", HORIZON_S_MAX), ("recent", RECENT_MAX)):
             if getattr(asked, field) > most:

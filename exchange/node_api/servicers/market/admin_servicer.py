@@ -187,7 +187,7 @@ class AdminServicer(AuctionControl):
         token = encode_page_token(rows[size - 1].member_id, "members") if len(rows) > size else ""
         return pb.ListMembersResponse(
             header=response_header(self._core),
-            members=await self._core.feeds.turns.read(
+            members=await self._core.feeds.read_scheduler.read(
                 to.describe_member(row, directory) for row in rows[:size]
             ),
             next_page_token=token,

@@ -18,7 +18,7 @@ from exchange.model.market.trading_rules import (
     SessionStep,
     TradingRules,
 )
-from exchange.node_api.servicers.admin_desk import Signature, admin_rpc
+from exchange.node_api.servicers.admin_submitter import AdminFields, admin_rpc
 from exchange.node_api.servicers.market.market_control import MarketControl
 from exchange.rpc.access.principal import operator_of
 from exchange.rpc.call import Call
@@ -35,7 +35,7 @@ class AuctionControl(MarketControl):
     """The gRPC methods of AdminService for phases, auctions, schedules and price bands."""
 
     @admin_rpc(pb.SetPhaseResponse)
-    def SetPhase(self, request: pb.SetPhaseRequest, by: Signature) -> Command:
+    def SetPhase(self, request: pb.SetPhaseRequest, by: AdminFields) -> Command:
         """Move an instrument to a phase."""
         return SetPhase(
             **by,
@@ -69,7 +69,7 @@ class AuctionControl(MarketControl):
         return await self._desk.answer(SetTradingRules(rules, **by), pb.SetTradingRulesResponse)
 
     @admin_rpc(pb.SetScheduleResponse)
-    def SetSchedule(self, request: pb.SetScheduleRequest, by: Signature) -> Command:
+    def SetSchedule(self, request: pb.SetScheduleRequest, by: AdminFields) -> Command:
         """Replace what is to come of a schedule."""
         _check_count(len(request.steps), "steps")
         instrument_id, asset_class = to.trading_scope(
@@ -84,7 +84,7 @@ class AuctionControl(MarketControl):
         )
 
     @admin_rpc(pb.SetDayEndsResponse)
-    def SetDayEnds(self, request: pb.SetDayEndsRequest, by: Signature) -> Command:
+    def SetDayEnds(self, request: pb.SetDayEndsRequest, by: AdminFields) -> Command:
         """Replace the times at which the trading day ends."""
         _check_count(len(request.ends_ns), "ends_ns")
         return SetDayEnds(

@@ -7,10 +7,10 @@ from collections.abc import AsyncIterator, Sequence
 from exchange.api.v1 import dark_service_pb2 as pb
 from exchange.engine.dark_views import DarkView
 from exchange.errors import ClientFault, InvariantViolation
-from exchange.feeds.market.indications import DarkNews
+from exchange.feeds.market.indications import DarkBookEvent
 from exchange.feeds.readers.subscription import EVERY
 from exchange.model.market.dark import DarkCrossed, DarkIndication, DarkRules, SetDarkRules
-from exchange.node_api.servicers.admin_desk import AdminDesk
+from exchange.node_api.servicers.admin_submitter import AdminSubmitter
 from exchange.rpc.call import Call
 from exchange.rpc.market_data.live_reader import Idle, next_or_idle
 from exchange.rpc.ports import Core
@@ -25,7 +25,7 @@ class DarkServicer:
 
     def __init__(self, core: Core, *, heartbeat_s: float) -> None:
         self._core = core
-        self._desk = AdminDesk(core)
+        self._desk = AdminSubmitter(core)
         self._heartbeat_s = heartbeat_s
 
     async def SetDarkRules(
@@ -115,7 +115,9 @@ class DarkServicer:
         symbol = self._core.directory.symbol(event.instrument_id)
         return pb.Indication(symbol=symbol, side=api_enum(event.side), qty=event.qty)
 
-    def _fill(self, message: pb.SubscribeIndicationsResponse, news: Sequence[DarkNews]) -> None:
+    def _fill(
+        self, message: pb.SubscribeIndicationsResponse, news: Sequence[DarkBookEvent]
+    ) -> None:
         for seq, ts_ns, event in news:
             row: pb.Indication | pb.CrossingSession
             if isinstance(event, DarkCrossed):

@@ -17,7 +17,7 @@ from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.units import PRICE_MAX
 from exchange.model.venue.editions import default_of
 from exchange.model.versions.rules_version import RULES_9
-from exchange.node_api.servicers.admin_desk import AdminDesk
+from exchange.node_api.servicers.admin_submitter import AdminSubmitter
 from exchange.node_api.servicers.money.far_prices import reference_impact
 from exchange.rpc.ports import Core
 
@@ -28,7 +28,7 @@ class InstrumentUpdates:
     Changes of terms go one at a time, so that each finds its former terms in the directory.
     """
 
-    def __init__(self, core: Core, desk: AdminDesk) -> None:
+    def __init__(self, core: Core, desk: AdminSubmitter) -> None:
         self._core, self._desk = core, desk
         self._changing = asyncio.Lock()
 

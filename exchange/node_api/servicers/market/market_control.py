@@ -17,7 +17,7 @@ from exchange.model.command import (
 from exchange.model.enums import Side
 from exchange.model.money.clearing_holds import EX_DATE_NOTICE
 from exchange.model.venue.findings import some_of
-from exchange.node_api.servicers.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.node_api.servicers.admin_submitter import AdminFields, AdminSubmitter, admin_rpc
 from exchange.node_api.servicers.market.ex_date_holds import held_for_ex_date
 from exchange.rpc.access.principal import operator_of
 from exchange.rpc.call import Call
@@ -40,7 +40,7 @@ class MarketControl:
 
     def __init__(self, core: Core) -> None:
         self._core = core
-        self._desk = AdminDesk(core)
+        self._desk = AdminSubmitter(core)
 
     async def OpenSession(
         self, request: pb.OpenSessionRequest, call: Call
@@ -141,7 +141,7 @@ class MarketControl:
         return answer
 
     @admin_rpc(pb.ReleaseKillSwitchResponse)
-    def ReleaseKillSwitch(self, request: pb.ReleaseKillSwitchRequest, by: Signature) -> Command:
+    def ReleaseKillSwitch(self, request: pb.ReleaseKillSwitchRequest, by: AdminFields) -> Command:
         """Take new orders in scope again."""
         scope, target_id = to.kill_target(request.target, self._core.directory)
         return ReleaseKillSwitch(

@@ -7,7 +7,7 @@ from exchange.errors import invalid
 from exchange.model.command import Command
 from exchange.model.market.matching_rules import MatchingRules, SetIpo, SetMatchingRules
 from exchange.model.money.valuation import SetPriceProtection
-from exchange.node_api.servicers.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.node_api.servicers.admin_submitter import AdminFields, AdminSubmitter, admin_rpc
 from exchange.node_api.servicers.market.ex_date_holds import held_for_ex_date
 from exchange.node_api.servicers.risk_pages import instrument_page, listed_page
 from exchange.rpc.call import Call
@@ -21,16 +21,16 @@ class MatchingServicer:
 
     def __init__(self, core: Core) -> None:
         self._core, self._directory = core, core.directory
-        self._desk = AdminDesk(core)
+        self._desk = AdminSubmitter(core)
 
     @admin_rpc(pb.SetMatchingRulesResponse)
-    def SetMatchingRules(self, request: pb.SetMatchingRulesRequest, by: Signature) -> Command:
+    def SetMatchingRules(self, request: pb.SetMatchingRulesRequest, by: AdminFields) -> Command:
         """Replace an instrument's rules."""
         listed = to.own_instrument(self._directory, request.symbol)
         return SetMatchingRules(to.matching_rules_of(request.rules, listed, self._directory), **by)
 
     @admin_rpc(pb.SetPriceProtectionResponse)
-    def SetPriceProtection(self, request: pb.SetPriceProtectionRequest, by: Signature) -> Command:
+    def SetPriceProtection(self, request: pb.SetPriceProtectionRequest, by: AdminFields) -> Command:
         """Set an instrument's own width, or return it to the edition's."""
         if request.use_default and request.protection_bp:
             raise invalid("protection_bp", "cannot be given with use_default")
@@ -58,12 +58,12 @@ class MatchingServicer:
         return pb.ListValuationsResponse(header=header, valuations=rows, next_page_token=token)
 
     @admin_rpc(pb.StartIpoResponse)
-    def StartIpo(self, request: pb.StartIpoRequest, by: Signature) -> Command:
+    def StartIpo(self, request: pb.StartIpoRequest, by: AdminFields) -> Command:
         """Start collecting orders."""
         return SetIpo(to.own_instrument(self._directory, request.symbol).instrument_id, 1, **by)
 
     @admin_rpc(pb.ReleaseIpoResponse)
-    def ReleaseIpo(self, request: pb.ReleaseIpoRequest, by: Signature) -> Command:
+    def ReleaseIpo(self, request: pb.ReleaseIpoRequest, by: AdminFields) -> Command:
         """Open trading."""
         return SetIpo(to.own_instrument(self._directory, request.symbol).instrument_id, 0, **by)
 

@@ -26,9 +26,9 @@ from exchange.model.money.transfer import (
     TransferLeg,
     WithdrawalHold,
 )
-from exchange.node_api.servicers.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.node_api.servicers.admin_submitter import AdminFields, AdminSubmitter, admin_rpc
 from exchange.node_api.servicers.risk_pages import readable
-from exchange.rpc.access.own_accounts import refuse_handout
+from exchange.rpc.access.accounts.own_accounts import refuse_handout
 from exchange.rpc.access.permissions import denied
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -48,7 +48,7 @@ class AssetServicer:
 
     def __init__(self, core: Core) -> None:
         self._core = core
-        self._desk = AdminDesk(core)
+        self._desk = AdminSubmitter(core)
 
     async def Transfer(self, request: pb.TransferRequest, call: Call) -> pb.TransferResponse:
         """Move balances and positions."""
@@ -85,7 +85,7 @@ class AssetServicer:
         return await self._desk.answer(command, pb.BookPaymentResponse)
 
     @admin_rpc(pb.SetWithdrawalHoldResponse)
-    def SetWithdrawalHold(self, request: pb.SetWithdrawalHoldRequest, by: Signature) -> Command:
+    def SetWithdrawalHold(self, request: pb.SetWithdrawalHoldRequest, by: AdminFields) -> Command:
         """Replace a hold."""
         hold = WithdrawalHold(
             self._account_id(request.member, request.account),
@@ -95,7 +95,7 @@ class AssetServicer:
         return SetWithdrawalHold(hold, **by)
 
     @admin_rpc(pb.SetObligationsResponse)
-    def SetObligations(self, request: pb.SetObligationsRequest, by: Signature) -> Command:
+    def SetObligations(self, request: pb.SetObligationsRequest, by: AdminFields) -> Command:
         """Replace amounts owed under one name."""
         if not 1 <= len(request.amounts) <= LEGS_MAX:
             raise invalid("amounts", f"{len(request.amounts)} given; give 1 to {LEGS_MAX}")
@@ -112,7 +112,7 @@ class AssetServicer:
         return SetObligations(rows, request.name, reason=check.text(request.reason, "reason"), **by)
 
     @admin_rpc(pb.ApplyExerciseResponse)
-    def ApplyExercise(self, request: pb.ApplyExerciseRequest, by: Signature) -> Command:
+    def ApplyExercise(self, request: pb.ApplyExerciseRequest, by: AdminFields) -> Command:
         """Exercise an option and assign its writers."""
         return ExerciseOption(
             self._account_id(request.member, request.account),

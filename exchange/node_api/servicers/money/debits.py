@@ -6,7 +6,7 @@ from exchange.errors import ClientFault
 from exchange.model.money.risk_command import AdjustCash
 from exchange.model.reject import RejectReason
 from exchange.model.store.shard_transfer import MoveFunds
-from exchange.node_api.servicers.admin_desk import A, AdminDesk
+from exchange.node_api.servicers.admin_submitter import A, AdminSubmitter
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.risk import withdrawal_figures
 
@@ -14,7 +14,7 @@ from exchange.rpc.translate.risk import withdrawal_figures
 async def answer_debit(core: Core, command: AdjustCash | MoveFunds, response: type[A]) -> A:
     """Raises ClientFault, with the account's figures unless the engine names another cause."""
     try:
-        return await AdminDesk(core).answer(command, response)
+        return await AdminSubmitter(core).answer(command, response)
     except ClientFault as refused:
         is_short = refused.reason == RejectReason.INSUFFICIENT_BALANCE.name
         if not (is_short and refused.message.endswith(f"({command.currency})")):

@@ -10,9 +10,9 @@ from itertools import islice
 
 from exchange.api.v1 import ledger_service_pb2 as pb
 from exchange.errors import invalid
-from exchange.feeds.index.account_history import Moved
-from exchange.ledger.accounts import Kind, Posting
-from exchange.ledger.postings import Terms, terms_of, transaction_of
+from exchange.feeds.index.account_history import AccountMovement
+from exchange.ledger.accounts import LedgerAccountKind, Posting
+from exchange.ledger.postings import BookingTerms, terms_of, transaction_of
 from exchange.rpc.access.principal import EVERY_MEMBER, readable_member_id
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -52,7 +52,7 @@ class LedgerServicer:
         history = core.feeds.account_history
         found, following = await history.newest(account, size, before)
         only = 0 if call.principal.operator else member_id
-        entries = await core.feeds.turns.read(self._entry(moved, only) for moved in found)
+        entries = await core.feeds.read_scheduler.read(self._entry(moved, only) for moved in found)
         return pb.ListLedgerEntriesResponse(
             header=response_header(core),
             entries=entries,
@@ -81,14 +81,14 @@ class LedgerServicer:
         return pb.GetLedgerBalancesResponse(
             header=response_header(core),
             seq=core.ledger.seq,
-            balances=await core.feeds.turns.read(map(self._amount, found[:size])),
+            balances=await core.feeds.read_scheduler.read(map(self._amount, found[:size])),
             next_page_token=_token_after(found[size - 1], filters) if len(found) > size else "",
         )
 
-    def _entry(self, moved: Moved, only_member_id: int) -> pb.LedgerEntry | None:
+    def _entry(self, moved: AccountMovement, only_member_id: int) -> pb.LedgerEntry | None:
         """An event as an entry; only the side of one member where that is not 0."""
 
-        def terms(instrument_id: int) -> Terms:
+        def terms(instrument_id: int) -> BookingTerms:
             self._core.directory.require_terms(instrument_id, moved.seq)
             former = self._core.directory.versions.at(instrument_id, moved.seq)
             return terms_of(former) if former else self._core.ledger.terms(instrument_id)
@@ -114,8 +114,10 @@ class LedgerServicer:
     def _may_see(self, posting: Posting, only_member_id: int) -> bool:
         if not only_member_id:
             return True
-        if posting.account.kind != Kind.MEMBER:
-            return posting.account.kind != Kind.FEES  # they tell what the other side paid
+        if posting.account.kind != LedgerAccountKind.MEMBER:
+            return (
+                posting.account.kind != LedgerAccountKind.FEES
+            )  # they tell what the other side paid
         owner = self._core.directory.account(posting.account.account_id)
         return owner is not None and owner.member_id == only_member_id
 

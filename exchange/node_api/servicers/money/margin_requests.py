@@ -13,7 +13,7 @@ from exchange.model.enums import Standing
 from exchange.model.market.instrument import Account
 from exchange.model.money.perpetual import MoveMargin, SetLeverage, SetPositionMode
 from exchange.model.wire.codec import encode_command
-from exchange.node_api.servicers.admin_desk import A, AdminDesk, Signature
+from exchange.node_api.servicers.admin_submitter import A, AdminFields, AdminSubmitter
 from exchange.rpc.access.principal import EVERY_MEMBER, readable_member_id
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -59,16 +59,16 @@ class MarginRequests:
     """Signs and submits an account's own requests about perpetuals."""
 
     def __init__(self, core: Core) -> None:
-        self._core, self._desk = core, AdminDesk(core)
+        self._core, self._desk = core, AdminSubmitter(core)
         self._rate = AccountRate("changes of leverage or margin", CHANGES_PER_S)
 
-    def signature(self, request: Any, call: Call, account: Account) -> Signature:
+    def signature(self, request: Any, call: Call, account: Account) -> AdminFields:
         """The engine keeps these ids among the operators', so each account gets its own."""
         if not (identifier(request.request_id, "request_id") or request.validate_only):
             raise invalid("request_id", "is required")
         who = call.principal
         scoped = f"margin {account.account_id} {bool(who.operator)} {request.request_id}"
-        return Signature(request_id=sha256(scoped.encode()).hexdigest()[:32], operator=who.name)
+        return AdminFields(request_id=sha256(scoped.encode()).hexdigest()[:32], operator=who.name)
 
     async def submit(
         self,

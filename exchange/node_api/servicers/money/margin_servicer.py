@@ -21,7 +21,7 @@ from exchange.model.money.margin import (
 )
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.units import PRICE_MAX
-from exchange.node_api.servicers.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.node_api.servicers.admin_submitter import AdminFields, AdminSubmitter, admin_rpc
 from exchange.node_api.servicers.money.far_prices import reference_impact, refuse_far_prices
 from exchange.node_api.servicers.money.risk_report import risk_report
 from exchange.node_api.servicers.risk_pages import instrument_page
@@ -39,10 +39,10 @@ class MarginServicer:
 
     def __init__(self, core: Core) -> None:
         self._core = core
-        self._desk = AdminDesk(core)
+        self._desk = AdminSubmitter(core)
 
     @admin_rpc(pb.SetMarginTermsResponse)
-    def SetMarginTerms(self, request: pb.SetMarginTermsRequest, by: Signature) -> Command:
+    def SetMarginTerms(self, request: pb.SetMarginTermsRequest, by: AdminFields) -> Command:
         """Replace rows of the margin table."""
         _check_count(request.terms, "terms")
         rows = tuple(to.margin_terms_of(row, self._core.directory) for row in request.terms)

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from exchange.api.v1 import perpetual_service_pb2 as pb
 from exchange.engine.perpetual_views import PerpetualView
 from exchange.errors import ClientFault, invalid
-from exchange.feeds.index.perpetual_history import PerpetualHistory, Span
+from exchange.feeds.index.perpetual_history import PeriodQuery, PerpetualHistory
 from exchange.feeds.index.perpetual_keys import FundingRow, Income
 from exchange.model.enums import InstrumentStatus
 from exchange.model.market.instrument import Instrument
@@ -26,7 +26,7 @@ from exchange.model.money.perpetual import (
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.notation.price_scale import shown_price
 from exchange.model.units import TIMESTAMP_MAX_NS
-from exchange.node_api.servicers.admin_desk import AdminDesk
+from exchange.node_api.servicers.admin_submitter import AdminSubmitter
 from exchange.node_api.servicers.money.margin_requests import (
     AccountRate,
     MarginRequests,
@@ -51,7 +51,7 @@ class PerpetualServicer:
 
     def __init__(self, core: Core) -> None:
         self._core, self._directory = core, core.directory
-        self._desk, self._requests = AdminDesk(core), MarginRequests(core)
+        self._desk, self._requests = AdminSubmitter(core), MarginRequests(core)
         self._rankings = AccountRate("requests with_rank", RANKINGS_PER_S)
         self._changing = asyncio.Lock()
 
@@ -90,7 +90,7 @@ class PerpetualServicer:
         rows = (
             to.describe_perpetual(view, listed[n], self._directory) for n, view in views.items()
         )
-        found = await self._core.feeds.turns.read(rows)
+        found = await self._core.feeds.read_scheduler.read(rows)
         for row, view in zip(found, views.values(), strict=True) if call.principal.operator else ():
             row.liquidating_pools = view.liquidating
         return pb.ListPerpetualsResponse(
@@ -202,12 +202,12 @@ class PerpetualServicer:
         listed, feeds = self._named(request.symbol), self._core.feeds
         filters = (listed.instrument_id, request.newest_first)
         span = _span(request, decode_page_token(request.page_token, *filters))
-        rows, after = await PerpetualHistory(feeds.history, feeds.turns).funding_rates(
+        rows, after = await PerpetualHistory(feeds.history, feeds.read_scheduler).funding_rates(
             listed.instrument_id, span
         )
         return pb.ListFundingRatesResponse(
             header=response_header(self._core),
-            rates=await feeds.turns.read(_funding(*row, listed) for row in rows),
+            rates=await feeds.read_scheduler.read(_funding(*row, listed) for row in rows),
             next_page_token=encode_page_token(after, *filters) if after else "",
         )
 
@@ -222,11 +222,13 @@ class PerpetualServicer:
         wanted = (account.account_id, number, request.kind)
         filters = (*wanted, request.newest_first)
         span = _span(request, decode_page_token(request.page_token, *filters) or request.after_seq)
-        rows, after = await PerpetualHistory(feeds.history, feeds.turns).income(*wanted, span)
+        rows, after = await PerpetualHistory(feeds.history, feeds.read_scheduler).income(
+            *wanted, span
+        )
         listed = self._listed()
         return pb.ListPerpetualIncomeResponse(
             header=response_header(self._core),
-            income=await feeds.turns.read(
+            income=await feeds.read_scheduler.read(
                 _income(seq, row, listed[row.instrument_id]) for seq, row in rows
             ),
             next_page_token=encode_page_token(after, *filters) if after else "",
@@ -258,12 +260,12 @@ class PerpetualServicer:
         return {"asset": currency, "missing": cash_text(missing)} if missing > 0 else {}
 
 
-def _span(request: Any, after: int) -> Span:
+def _span(request: Any, after: int) -> PeriodQuery:
     start_ns, end_ns = request.start_ns, min(request.end_ns or TIMESTAMP_MAX_NS, TIMESTAMP_MAX_NS)
     if start_ns > end_ns:
         raise invalid("start_ns", f"{start_ns} must not be after the end, {end_ns}")
     size = page_size(request.page_size)
-    return Span(start_ns, end_ns, request.newest_first, min(after, TIMESTAMP_MAX_NS), size)
+    return PeriodQuery(start_ns, end_ns, request.newest_first, min(after, TIMESTAMP_MAX_NS), size)
 
 
 def _funding(ts_ns: int, row: FundingRow, listed: Instrument) -> pb.FundingRate:

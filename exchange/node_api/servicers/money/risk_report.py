@@ -55,7 +55,7 @@ async def risk_report(core: Core, query: StressQuery, limit: int) -> pb.GetRiskR
     losses = defaultdict(_Losses, {fund.currency: _Losses() for fund in covers})
     nearest: list[PoolRiskView] = []
     while True:
-        async with core.feeds.turns.slice():
+        async with core.feeds.read_scheduler.slice():
             page: StressPage = await core.query(methodcaller("stress", query))
             for pool in page.pools:
                 if pool.distance < 0:
@@ -69,7 +69,7 @@ async def risk_report(core: Core, query: StressQuery, limit: int) -> pb.GetRiskR
     return pb.GetRiskReportResponse(
         header=response_header(core),
         totals=[_total(shard, currency, losses[currency], covers) for currency in sorted(losses)],
-        pools=await core.feeds.turns.read(_pool(pool, core.directory) for pool in nearest),
+        pools=await core.feeds.read_scheduler.read(_pool(pool, core.directory) for pool in nearest),
     )
 
 

@@ -24,7 +24,7 @@ from exchange.model.money import risk_command as c
 from exchange.model.money.risk import AccountLimits, CashDirection, RiskReference
 from exchange.model.reject import RejectReason
 from exchange.model.venue.venue_settings import PAPER_MIC
-from exchange.node_api.servicers.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.node_api.servicers.admin_submitter import AdminFields, AdminSubmitter, admin_rpc
 from exchange.node_api.servicers.money.debits import answer_debit
 from exchange.node_api.servicers.money.trade_recall import recall
 from exchange.rpc.access.principal import EVERY_MEMBER, operator_of, readable_member_id
@@ -63,10 +63,10 @@ class RiskServicer:
 
     def __init__(self, core: Core) -> None:
         self._core = core
-        self._desk = AdminDesk(core)
+        self._desk = AdminSubmitter(core)
 
     @admin_rpc(pb.SetAccountLimitsResponse)
-    def SetAccountLimits(self, request: pb.SetAccountLimitsRequest, by: Signature) -> Command:
+    def SetAccountLimits(self, request: pb.SetAccountLimitsRequest, by: AdminFields) -> Command:
         """Replace the limits of an account."""
         account_id = names.account_id_of_name(request.member, request.account, self._core.directory)
         return c.SetAccountLimits(
@@ -75,7 +75,7 @@ class RiskServicer:
         )
 
     @admin_rpc(pb.SetMemberLimitsResponse)
-    def SetMemberLimits(self, request: pb.SetMemberLimitsRequest, by: Signature) -> Command:
+    def SetMemberLimits(self, request: pb.SetMemberLimitsRequest, by: AdminFields) -> Command:
         """Replace rates and tier of a member."""
         member_id = names.member_id_of_name(request.member, self._core.directory)
         return c.SetMemberLimits(
@@ -84,7 +84,7 @@ class RiskServicer:
         )
 
     @admin_rpc(pb.SetFeeScheduleResponse)
-    def SetFeeSchedule(self, request: pb.SetFeeScheduleRequest, by: Signature) -> Command:
+    def SetFeeSchedule(self, request: pb.SetFeeScheduleRequest, by: AdminFields) -> Command:
         """Replace fees. Clearing cannot defer or late-bust a fee in the coin, so it is for play."""
         instruments = self._core.directory.instruments()
         if request.schedule.in_received_asset and all(x.mic != PAPER_MIC for x in instruments):
@@ -96,7 +96,7 @@ class RiskServicer:
 
     @admin_rpc(pb.SetAverageDailyVolumeResponse)
     def SetAverageDailyVolume(
-        self, request: pb.SetAverageDailyVolumeRequest, by: Signature
+        self, request: pb.SetAverageDailyVolumeRequest, by: AdminFields
     ) -> Command:
         """Set the volume that R8.10 measures by."""
         return c.SetRiskReference(
@@ -105,7 +105,7 @@ class RiskServicer:
         )
 
     @admin_rpc(pb.AddRestrictionResponse)
-    def AddRestriction(self, request: pb.AddRestrictionRequest, by: Signature) -> Command:
+    def AddRestriction(self, request: pb.AddRestrictionRequest, by: AdminFields) -> Command:
         """Put a row on the restricted list."""
         return c.Restrict(
             **by,
@@ -114,7 +114,7 @@ class RiskServicer:
         )
 
     @admin_rpc(pb.RemoveRestrictionResponse)
-    def RemoveRestriction(self, request: pb.RemoveRestrictionRequest, by: Signature) -> Command:
+    def RemoveRestriction(self, request: pb.RemoveRestrictionRequest, by: AdminFields) -> Command:
         """Take a row off the restricted list."""
         return c.Unrestrict(
             **by,
@@ -138,7 +138,7 @@ class RiskServicer:
         return await answer_debit(self._core, command, pb.AdjustCashResponse)
 
     @admin_rpc(pb.AdjustPositionResponse)
-    def AdjustPosition(self, request: pb.AdjustPositionRequest, by: Signature) -> Command:
+    def AdjustPosition(self, request: pb.AdjustPositionRequest, by: AdminFields) -> Command:
         """Record a delivery, or a withdrawal where the quantity is negative."""
         account_id = names.account_id_of_name(request.member, request.account, self._core.directory)
         return c.AdjustPosition(
@@ -233,7 +233,7 @@ class RiskServicer:
             ids = (named_account(directory, member_id, request.account).account_id,)
         views, sides, following = await self._portfolios(ids[bisect_right(ids, after) :], size)
         mains = {view.account_id: await self._main_limits(view.account_id) for view in views}
-        portfolios = await self._core.feeds.turns.read(
+        portfolios = await self._core.feeds.read_scheduler.read(
             to.describe_portfolio(view, directory, mains[view.account_id]) for view in views
         )
         for view, portfolio in zip(views, portfolios, strict=True):

@@ -12,7 +12,7 @@ from exchange.model.command import Command
 from exchange.model.enums import KillScope
 from exchange.model.market.runaway import RunawayLimits, RunawayMeasure, SetRunawayLimits
 from exchange.model.store.shards import shard_share
-from exchange.node_api.servicers.admin_desk import AdminDesk, Signature, admin_rpc
+from exchange.node_api.servicers.admin_submitter import AdminFields, AdminSubmitter, admin_rpc
 from exchange.node_api.servicers.risk_pages import readable
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -33,10 +33,10 @@ class RunawayServicer:
 
     def __init__(self, core: Core) -> None:
         self._core, self._directory = core, core.directory
-        self._desk = AdminDesk(core)
+        self._desk = AdminSubmitter(core)
 
     @admin_rpc(pb.SetRunawayLimitsResponse)
-    def SetRunawayLimits(self, request: pb.SetRunawayLimitsRequest, by: Signature) -> Command:
+    def SetRunawayLimits(self, request: pb.SetRunawayLimitsRequest, by: AdminFields) -> Command:
         """Replace one set of limits."""
         return SetRunawayLimits(to.runaway_limits_of(request.limits, self._directory), **by)
 

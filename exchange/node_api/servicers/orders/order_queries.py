@@ -16,7 +16,7 @@ from exchange.model.units import NS_PER_S
 from exchange.model.venue.editions import default_of
 from exchange.node_api.servicers.orders.order_scan import (
     SLICE,
-    Scope,
+    OrderScanFilter,
     account_slice,
     order_by_client_id,
     order_by_id,
@@ -33,7 +33,7 @@ from exchange.rpc.translate.header import response_header
 from exchange.rpc.translate.named import named_account, named_instrument, refuse_scaled
 from exchange.rpc.translate.orders import id_scope
 from exchange.rpc.translate.page_token import decode_page_token, encode_page_token, page_size
-from exchange.rpc.translate.reports import Reporter, terms_message
+from exchange.rpc.translate.reports import ExecutionReportBuilder, terms_message
 
 SLICES_MAX = 128
 """Looked at for one page: an account with few orders among many gets a short page soon instead of
@@ -45,7 +45,7 @@ class OrderQueries:
 
     def __init__(self, core: Core) -> None:
         self._core = core
-        self._names = Reporter(core.directory)
+        self._names = ExecutionReportBuilder(core.directory)
 
     async def GetOrder(self, request: pb.GetOrderRequest, call: Call) -> pb.GetOrderResponse:
         """One order by order_id or cl_ord_id."""
@@ -89,11 +89,11 @@ class OrderQueries:
         if request.symbol:
             instrument_id = named_instrument(self._core.directory, request.symbol).instrument_id
         account_id = self._account_id(member_id, request.account)
-        scope = Scope(member_id, instrument_id, request.live_only)
+        scope = OrderScanFilter(member_id, instrument_id, request.live_only)
         views, following = await self._page(scope, account_id, after, size)
         return pb.ListOrdersResponse(
             header=response_header(self._core),
-            orders=await self._core.feeds.turns.read(map(self._order, views)),
+            orders=await self._core.feeds.read_scheduler.read(map(self._order, views)),
             next_page_token=encode_page_token(following, *filters) if following else "",
         )
 
@@ -111,12 +111,12 @@ class OrderQueries:
         rows, following = await positions_after(self._core, account_ids, after, size)
         return pb.GetPositionsResponse(
             header=response_header(self._core),
-            positions=await self._core.feeds.turns.read(map(self._position, rows)),
+            positions=await self._core.feeds.read_scheduler.read(map(self._position, rows)),
             next_page_token=encode_page_token(following, *filters) if following else "",
         )
 
     async def _page(
-        self, scope: Scope, account_id: int, after: int, size: int
+        self, scope: OrderScanFilter, account_id: int, after: int, size: int
     ) -> tuple[list[OrderView], int]:
         """At most `size` orders of an account (0 = any); the order_id after which to go on.
 

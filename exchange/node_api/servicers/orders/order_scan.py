@@ -30,7 +30,7 @@ Listed = dict[int, OrderView | RetiredId]
 """What the engine has of some orders, by ascending order id."""
 
 
-class Scope(NamedTuple):
+class OrderScanFilter(NamedTuple):
     """The filter of a listing of orders: member, instrument and whether open; 0 = any."""
 
     member_id: int = 0
@@ -39,29 +39,29 @@ class Scope(NamedTuple):
 
 
 async def order_slice(
-    core: Core, scope: Scope, after: int, limit: int = SLICE
+    core: Core, scope: OrderScanFilter, after: int, limit: int = SLICE
 ) -> tuple[list[OrderView], int]:
     """The first orders with order_id > `after`, at most `limit` and SLICE.
 
     The second value is the order_id after which to go on; 0 = there are no more.
     """
     most = min(limit, SLICE)
-    async with core.feeds.turns.slice():
+    async with core.feeds.read_scheduler.slice():
         listed = await core.query(lambda engine: _listed(engine, scope, after, most))
     return await _views(core, listed), max(listed) if len(listed) == most else 0
 
 
 async def account_slice(
-    core: Core, scope: Scope, account_id: int, after: int, limit: int
+    core: Core, scope: OrderScanFilter, account_id: int, after: int, limit: int
 ) -> tuple[list[OrderView], int]:
     """As `order_slice`, of one account. Where the index lacks the accounts, it may give more."""
-    of_member = Scope(scope.member_id)
+    of_member = OrderScanFilter(scope.member_id)
 
     def read(engine: Engine) -> Listed:
         nearest = ((key, _listed(engine, of_member, key - 1, 1)) for key in order_ids)
         return {key: found[key] for key, found in nearest if key in found}
 
-    async with core.feeds.turns.slice():
+    async with core.feeds.read_scheduler.slice():
         first = min(await core.query(lambda engine: _listed(engine, scope, after, 1)), default=0)
         if not first:
             return [], 0
@@ -79,7 +79,7 @@ def _instrument(one: OrderView | RetiredId) -> int:
     return (one.order if isinstance(one, OrderView) else one).instrument_id
 
 
-def _listed(engine: Engine, scope: Scope, after: int, limit: int) -> Listed:
+def _listed(engine: Engine, scope: OrderScanFilter, after: int, limit: int) -> Listed:
     asked = (scope.member_id, scope.instrument_id, after, limit)
     found: Listed = {} if scope.is_live else {x.ref: x for x in engine.retired_orders(*asked)}
     found |= {view.order.order_id: view for view in engine.orders(*asked, live=scope.is_live)}

@@ -11,13 +11,13 @@ from exchange.api.v1.common_pb2 import REJECT_REASON_ORDER_LIST_REJECTED, Respon
 from exchange.model.command import MassCancel
 from exchange.model.enums import OrderFlag
 from exchange.model.wire.codec import encode_command
-from exchange.node_api.servicers.admin_desk import AdminDesk
+from exchange.node_api.servicers.admin_submitter import AdminSubmitter
 from exchange.node_api.servicers.orders.order_queries import OrderQueries
-from exchange.node_api.session.gathering import Gathering
 from exchange.node_api.session.order_channel import Offer, OrderChannel
 from exchange.node_api.session.order_session import OrderSession
 from exchange.node_api.session.pending import RESPONSE_BYTES_MAX
 from exchange.node_api.session.session_machine import SessionMachine
+from exchange.node_api.session.submission_batcher import SubmissionBatcher
 from exchange.node_api.session.tail_lane import followed_member_id
 from exchange.rpc.access.principal import member_id_of
 from exchange.rpc.call import Call
@@ -71,7 +71,7 @@ class OrderServicer(OrderQueries):
         )
         self._codec = codec
         self._bounds = bounds
-        self._offer, self._gathering = offer, Gathering(core)
+        self._offer, self._gathering = offer, SubmissionBatcher(core)
 
     async def SubmitOrder(
         self, request: pb.SubmitOrderRequest, call: Call
@@ -166,7 +166,7 @@ class OrderServicer(OrderQueries):
         """Set the protection of an own account."""
         directory = self._core.directory
         command = quote_protection(request, member_id_of(call.principal, directory), directory)
-        return await AdminDesk(self._core).answer(command, pb.SetQuoteProtectionResponse)
+        return await AdminSubmitter(self._core).answer(command, pb.SetQuoteProtectionResponse)
 
     def OrderSession(self, messages: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
         """Order entry with many commands a message; bytes in, bytes out."""

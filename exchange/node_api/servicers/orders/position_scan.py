@@ -49,5 +49,5 @@ async def _read(core: Core, asked: Sequence[int], after: int, enough: int) -> li
                 break
         return rows
 
-    async with core.feeds.turns.slice():
+    async with core.feeds.read_scheduler.slice():
         return await core.query(read)

@@ -59,7 +59,7 @@ class EventServicer:
             while not reader.is_closed:
                 quiet_s = quiet_until - time.monotonic() if sent_seq >= request.awaited_seq else 0
                 if seq < (newest := core.last_seq):
-                    async with core.feeds.turns.slice() as end:
+                    async with core.feeds.read_scheduler.slice() as end:
                         batches = self._read(seq, mask, end)
                         messages = self._messages(batches, mask, seq, ts_ns)
                     seq, ts_ns = messages[-1].seq, messages[-1].ts_ns
@@ -115,7 +115,7 @@ class EventServicer:
             page = pb.SubscribeAccessEventsResponse(header=response_header(self._core))
             count = 0
             if log.count > after:
-                async with self._core.feeds.turns.slice():
+                async with self._core.feeds.read_scheduler.slice():
                     if request.packed:
                         page.packed.CopyFrom(log.read_packed(after, ACCESS_PAGE))
                         numbers = numbers_in(page.packed)

@@ -14,7 +14,7 @@ from exchange.model.store.record_store import (
     StoredRecord,
 )
 from exchange.model.wire.codec import encode_command
-from exchange.node_api.servicers.admin_desk import AdminDesk
+from exchange.node_api.servicers.admin_submitter import AdminSubmitter
 from exchange.node_api.servicers.shards.transfer_totals import count_sent
 from exchange.rpc.access.permissions import Permission, require
 from exchange.rpc.access.principal import operator_of
@@ -36,7 +36,7 @@ class RecordServicer:
 
     def __init__(self, core: Core) -> None:
         self._core = core
-        self._desk = AdminDesk(core)
+        self._desk = AdminSubmitter(core)
 
     async def PutRecord(self, request: pb.PutRecordRequest, call: Call) -> pb.PutRecordResponse:
         """Write a record."""

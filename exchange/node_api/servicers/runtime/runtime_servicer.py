@@ -20,7 +20,7 @@ from exchange.feeds.readers.lag import lag_events
 from exchange.feeds.refdata.records import Records
 from exchange.model.store.namespaces import CONSUMERS, LEASES
 from exchange.rpc.access.auth import TokenAuthenticator
-from exchange.rpc.access.credentials import Credentials
+from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.access.identities import invalid_token, predates_fork
 from exchange.rpc.access.permissions import Permission, allows
 from exchange.rpc.call import Call
@@ -51,7 +51,7 @@ class RuntimeServicer:
     def __init__(
         self,
         core: Core,
-        credentials: Credentials,
+        credentials: NodeCredentials,
         ouch: Callable[[], str],
         expected: Sequence[str] = (),
     ) -> None:

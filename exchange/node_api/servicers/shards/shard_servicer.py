@@ -15,7 +15,7 @@ from exchange.api.v1.admin_service_pb2 import Account, Member
 from exchange.config.address import parse_address
 from exchange.errors import ClientFault, OperatorFault, Overloaded, invalid
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record
-from exchange.feeds.refdata.shard_map import ACCOUNT, MEMBER, RISK, Change
+from exchange.feeds.refdata.shard_map import ACCOUNT, MEMBER, RISK, SharedStateChange
 from exchange.model.command import Command, CreateAccount, CreateMember, UpdateAccount, UpdateMember
 from exchange.model.enums import Standing
 from exchange.model.money.perpetual import SetPositionMode
@@ -29,7 +29,7 @@ from exchange.model.store import shards as model
 from exchange.model.store.namespaces import CONTROLS, COPIED, MAP, SELF, SHARED_NAMESPACES, SYMBOLS
 from exchange.model.store.record_store import ANY_VERSION, VALUE_BYTES_MAX, DeleteRecord, PutRecord
 from exchange.model.store.shard_transfer import SHARDS_MAX, SetShardNumber
-from exchange.model.store.shards import ROWS_MAX, Placement, Progress, ShardEntry
+from exchange.model.store.shards import ROWS_MAX, MirrorProgress, Placement, ShardEntry
 from exchange.model.versions.rules_version import RULES_11, RULES_12
 from exchange.model.wire.codec import encode_command
 from exchange.node_api.policies.new_accounts import is_cash_only
@@ -66,8 +66,10 @@ class ShardServicer:
         )
         symbols = await self._placed() if request.with_symbols else {}
         for name, entry in self._shards.entries().items():
-            lost = Progress(problem=f"record {COPIED} {name!r} cannot be read")
-            progress = self._records.decoded_or(COPIED, name, Progress, lost) or Progress()
+            lost = MirrorProgress(problem=f"record {COPIED} {name!r} cannot be read")
+            progress = (
+                self._records.decoded_or(COPIED, name, MirrorProgress, lost) or MirrorProgress()
+            )
             response.shards.add(
                 name=name,
                 number=entry.number,
@@ -195,7 +197,7 @@ class ShardServicer:
             )
         return pb.CopySharedStateResponse(header=response_header(self._core))
 
-    def _add_row(self, state: pb.SharedState, change: Change) -> None:
+    def _add_row(self, state: pb.SharedState, change: SharedStateChange) -> None:
         if change.kind not in {MEMBER, ACCOUNT}:
             record = self._records.get(change.kind, change.key)
             rows = state.records if record else state.deleted
@@ -299,7 +301,7 @@ class ShardServicer:
         if self._symbols[0] != (seq := self._shared_seq):
             keys = [key for key, _ in self._records.items(SYMBOLS)]
             found: dict[str, list[str]] = {}
-            owners = await self._core.feeds.turns.read(map(self._placement, keys))
+            owners = await self._core.feeds.read_scheduler.read(map(self._placement, keys))
             for symbol, owner in zip(keys, owners, strict=True):
                 found.setdefault(owner.shard, []).append(symbol)
             self._symbols = seq, found

@@ -21,7 +21,12 @@ from exchange.model.money.transfer import OUTSIDE, Transfer, TransferLeg
 from exchange.model.store import shard_moves as model
 from exchange.model.store.namespaces import INBOX, MOVES, OUTBOX, PARCELS, RECEIVED, REPAIRED, STEPS
 from exchange.model.store.record_store import ANY_VERSION, DeleteRecord, PutRecord
-from exchange.model.store.shard_moves import Debit, Move, Step, Total
+from exchange.model.store.shard_moves import (
+    InFlightDebit,
+    SymbolMove,
+    SymbolMoveStep,
+    TransferTotal,
+)
 from exchange.model.store.shard_transfer import (
     CHECKS_CREDIT,
     SHARD_OPERATOR,
@@ -34,7 +39,7 @@ from exchange.model.versions.rules_version import RULES_10, RULES_11, RULES_12
 from exchange.model.wire.codec import encode_command
 from exchange.node_api.older_rules.parcel_halts import halting_writes
 from exchange.node_api.policies.shard_guard import ShardGuard
-from exchange.node_api.servicers.admin_desk import AdminDesk, Signature
+from exchange.node_api.servicers.admin_submitter import AdminFields, AdminSubmitter
 from exchange.node_api.servicers.money.debits import answer_debit
 from exchange.rpc.access.permissions import Permission, allows
 from exchange.rpc.access.principal import member_id_of, readable_member_id
@@ -55,7 +60,7 @@ class ShardTransferServicer:
     """The gRPC servicer for one shard's side of funds transfers and symbol moves."""
 
     def __init__(self, core: Core, guard: ShardGuard) -> None:
-        self._core, self._desk, self._guard = core, AdminDesk(core), guard
+        self._core, self._desk, self._guard = core, AdminSubmitter(core), guard
         self._directory = core.directory
         self._shards, self._records = core.directory.shards, core.directory.records
         self._booking = asyncio.Lock()
@@ -75,7 +80,7 @@ class ShardTransferServicer:
         # The engine keeps it among the operators' request ids, which a member must not take.
         name = f"{member}/{request.account}/{own_id}"
         request_id = hashlib.sha256(name.encode()).hexdigest()[:32]
-        by = Signature(request_id=request_id, operator=call.principal.user or member)
+        by = AdminFields(request_id=request_id, operator=call.principal.user or member)
         command = await self._debit(request, member, by)
         return await answer_debit(self._core, command, pb.SendOwnFundsResponse)
 
@@ -89,7 +94,7 @@ class ShardTransferServicer:
             raise invalid("account", "needs a member")
         names = (member.name if member else "", check.name(request.account, "account"))
 
-        def row(key: str, debit: Debit) -> pb.FundsInFlight:
+        def row(key: str, debit: InFlightDebit) -> pb.FundsInFlight:
             owner, account, _ = key.split("/", 2)
             return pb.FundsInFlight(
                 key=key,
@@ -101,7 +106,7 @@ class ShardTransferServicer:
             )
 
         prefix = "".join(f"{name}/" for name in names if name)
-        rows, token = self._page(request, (OUTBOX, prefix), Debit, row)
+        rows, token = self._page(request, (OUTBOX, prefix), InFlightDebit, row)
         header = response_header(self._core)
         return pb.ListFundsInFlightResponse(header=header, funds=rows, next_page_token=token)
 
@@ -118,7 +123,7 @@ class ShardTransferServicer:
         async with self._booking:
             is_counted = funds.is_counted and await self._keeps_totals()
             while not funds.is_repair:
-                total = self._records.decoded(RECEIVED, own, Total) or Total()
+                total = self._records.decoded(RECEIVED, own, TransferTotal) or TransferTotal()
                 if funds.seq <= max(total.seq, self._records.decoded(INBOX, key, int) or 0):
                     break
                 counted = RECEIVED, own, total.plus(_amount(funds.amount), funds.seq)
@@ -145,13 +150,16 @@ class ShardTransferServicer:
         asset, amount = check.required_name(funds.asset, "asset"), _amount(funds.amount)
         async with self._booking:
             if own == funds.to_shard:
-                total = self._records.decoded(RECEIVED, f"{key}/{asset}", Total) or Total()
+                total = (
+                    self._records.decoded(RECEIVED, f"{key}/{asset}", TransferTotal)
+                    or TransferTotal()
+                )
                 mark = RECEIVED, f"{key}/{asset}", total.plus(amount, funds.seq)
                 found, command = total.amount, self._credit(account_id, funds, mark, call)
             else:
                 by = self._desk.signature(call, secrets.token_hex(12))
                 account, reason = key.partition("/")[2], _reason(f"to shard {other}", funds.reason)
-                debit = Debit("", asset, cash_text(amount), other, funds.reason, True, True)  # noqa: FBT003
+                debit = InFlightDebit("", asset, cash_text(amount), other, funds.reason, True, True)  # noqa: FBT003
                 write = _write(OUTBOX, f"{account}/", debit, 0, by)
                 found = cash_text(debited(self._records, other, account, asset))
                 command = MoveFunds(account_id, -amount, write, asset, reason=reason, **by)
@@ -198,7 +206,7 @@ class ShardTransferServicer:
             raise self._shards.wrong_shard()
         placed, move = (
             self._shards.placement(symbol),
-            self._records.decoded(MOVES, symbol, Move),
+            self._records.decoded(MOVES, symbol, SymbolMove),
         )
         if move and (move.state == model.RUNNING or move.request_id == request.request_id):
             if move.to_shard != request.to_shard:
@@ -207,7 +215,7 @@ class ShardTransferServicer:
             if placed is None:
                 named_instrument(self._directory, symbol, "symbol")
             self._check_other(request.to_shard, "to_shard", self._shards.owner(symbol))
-            move = Move(
+            move = SymbolMove(
                 self._core.last_seq,
                 self._shards.owner(symbol),
                 request.to_shard,
@@ -223,9 +231,9 @@ class ShardTransferServicer:
 
     async def ListMoves(self, request: pb.ListMovesRequest, _: Call) -> pb.ListMovesResponse:
         """A page of the last moves."""
-        rows, token = self._page(request, (MOVES, ""), Move, _move)
+        rows, token = self._page(request, (MOVES, ""), SymbolMove, _move)
         if request.symbol:
-            move = self._records.decoded(MOVES, request.symbol, Move)
+            move = self._records.decoded(MOVES, request.symbol, SymbolMove)
             rows, token = [_move(request.symbol, move)] if move else [], ""
         header = response_header(self._core)
         return pb.ListMovesResponse(header=header, moves=rows, next_page_token=token)
@@ -287,7 +295,7 @@ class ShardTransferServicer:
     ) -> tuple[PutRecord, str, str, str, str]:
         by, symbol = self._desk.signature(call, step.request_id), check.text(step.symbol, "symbol")
         version = check.not_negative(step.expected_version, "expected_version")
-        write = _write(STEPS, symbol, Step(step.number, state, "", version), version, by)
+        write = _write(STEPS, symbol, SymbolMoveStep(step.number, state, "", version), version, by)
         reason = check.text(step.reason, "reason")
         return write, model.parcel_of(symbol, step.number), by["request_id"], by["operator"], reason
 
@@ -311,14 +319,14 @@ class ShardTransferServicer:
         return MoveFunds(account_id, _amount(funds.amount), write, funds.asset, reason=reason, **by)
 
     async def _debit(
-        self, request: pb.SendFundsRequest | pb.SendOwnFundsRequest, name: str, by: Signature
+        self, request: pb.SendFundsRequest | pb.SendOwnFundsRequest, name: str, by: AdminFields
     ) -> MoveFunds:
         self._check_other(request.to_shard, "to_shard", self._shards.own)
         member = named_member(self._directory, name)
         account = named_account(self._directory, member.member_id, request.account)
         asset, amount = check.required_name(request.asset, "asset"), _amount(request.amount)
         terms = request.request_id, asset, cash_text(amount), request.to_shard, request.reason
-        debit = Debit(*terms, is_counted=await self._keeps_totals())
+        debit = InFlightDebit(*terms, is_counted=await self._keeps_totals())
         write = _write(OUTBOX, f"{member.name}/{account.name}/", debit, 0, by)
         reason = _reason(f"to shard {request.to_shard}", request.reason)
         return MoveFunds(account.account_id, -amount, write, asset, reason=reason, **by)
@@ -344,7 +352,7 @@ class ShardTransferServicer:
         return [row(key, value) for key, value in values if value], token
 
 
-def _write(namespace: str, key: str, value: object, version: int, by: Signature) -> PutRecord:
+def _write(namespace: str, key: str, value: object, version: int, by: AdminFields) -> PutRecord:
     return PutRecord(version, namespace, key, msgspec.json.encode(value), **by)
 
 
@@ -359,7 +367,7 @@ def _reason(what: str, given: str) -> str:
     return text.encode()[:TEXT_MAX].decode(errors="ignore")
 
 
-def _move(symbol: str, move: Move) -> pb.SymbolMove:
+def _move(symbol: str, move: SymbolMove) -> pb.SymbolMove:
     return pb.SymbolMove(
         symbol=symbol,
         number=move.number,

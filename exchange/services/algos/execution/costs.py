@@ -9,7 +9,7 @@ from exchange.api.v1 import algo_service_pb2 as pb
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import shown_price
 from exchange.model.units import NS_PER_S
-from exchange.services.algos.execution.parent import Child, Parent
+from exchange.services.algos.execution.parent import ChildOrder, Parent
 from exchange.services.algos.units import BP, CASH, qty_text
 
 HORIZONS_S = (1, 10, 60)
@@ -24,7 +24,7 @@ def average_price(instrument: Instrument, value: int, qty: int) -> str:
 def analyse(
     instrument: Instrument,
     parent: Parent,
-    children: Sequence[Child],
+    children: Sequence[ChildOrder],
     midpoints: Mapping[int, int],
     close: int,
 ) -> pb.ExecutionCost:

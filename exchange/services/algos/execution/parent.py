@@ -14,7 +14,7 @@ import msgspec
 from exchange.errors import ClientFault, invalid
 from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
-from exchange.services.algos.execution.router import DARK, LIT, Route, View, route
+from exchange.services.algos.execution.router import DARK, LIT, MarketView, RoutingDecision, route
 from exchange.services.algos.execution.terms import IMMEDIATE, SCHEDULED, Terms
 from exchange.services.algos.units import largest_order, on_tick, qty_text, smallest_order
 
@@ -43,7 +43,7 @@ _TEMPORARY = (
 )
 
 
-class Outcome(NamedTuple):
+class ChildOutcome(NamedTuple):
     """A child order's cumulative result.
 
     `value` sums price times quantity; `fee` is in cash units.
@@ -56,7 +56,7 @@ class Outcome(NamedTuple):
     reject: str = ""
 
 
-class Child(msgspec.Struct):
+class ChildOrder(msgspec.Struct):
     """A child order of an execution algorithm: immediate-or-cancel, or resting to `expire_ns`.
 
     A resting one ends earlier with the trading day if `is_day`, or is withdrawn at `passive_ns`.
@@ -73,12 +73,12 @@ class Child(msgspec.Struct):
     is_short: bool = False
     withdraw: bool = False
     filled_ns: int = 0
-    outcome: Outcome = Outcome(is_final=False)
+    outcome: ChildOutcome = ChildOutcome(is_final=False)
     is_day: bool = False
     passive_ns: int = 0
 
 
-class Totals(msgspec.Struct):
+class VenueTotals(msgspec.Struct):
     """The sent and filled quantity, value and fees of a parent's child orders at one venue."""
 
     sent: int = 0
@@ -108,8 +108,8 @@ class Parent(msgspec.Struct):
     revision: int = 0
     next_ns: int = 0
     child_count: int = 0
-    children: dict[str, Child] = msgspec.field(default_factory=dict)
-    venues: dict[str, Totals] = msgspec.field(default_factory=dict)
+    children: dict[str, ChildOrder] = msgspec.field(default_factory=dict)
+    venues: dict[str, VenueTotals] = msgspec.field(default_factory=dict)
     arrival: int = 0
     market_qty: int = 0
     market_value: int = 0
@@ -143,7 +143,7 @@ class Parent(msgspec.Struct):
         """Whether nothing more can happen."""
         return self.state in FINAL_STATES
 
-    def step(self, now_ns: int, view: View) -> list[Child]:
+    def step(self, now_ns: int, view: MarketView) -> list[ChildOrder]:
         """The children to send now. Call it again at `next_ns`, or after any other change."""
         self.next_ns = now_ns + NS_PER_S
         if self.is_done:
@@ -175,7 +175,7 @@ class Parent(msgspec.Struct):
             return []
         return self._slice(now_ns, view)
 
-    def report(self, child: Child, outcome: Outcome, now_ns: int) -> None:
+    def report(self, child: ChildOrder, outcome: ChildOutcome, now_ns: int) -> None:
         """Take a child's cumulative outcome. Repeating one changes nothing."""
         if child.id not in self.children or outcome == child.outcome:
             return
@@ -286,7 +286,7 @@ class Parent(msgspec.Struct):
             self.note = "the remainder is below the smallest order"
         return min(due, largest_order(instrument, price)) if due >= least else 0
 
-    def _slice(self, now_ns: int, view: View) -> list[Child]:
+    def _slice(self, now_ns: int, view: MarketView) -> list[ChildOrder]:
         terms = self.terms
         if overdue := sorted(child.venue for child in self.children.values()):
             if {LIT, DARK}.intersection(overdue):
@@ -305,7 +305,9 @@ class Parent(msgspec.Struct):
             self.next_ns = min(self.start_ns + until, self.end_ns, now_ns + 10 * NS_PER_S)
             return []
         if (terms.display_qty or terms.rests) and not is_marketable:
-            tranche = Route(LIT, due, terms.limit, "rests: no venue quotes within the limit")
+            tranche = RoutingDecision(
+                LIT, due, terms.limit, "rests: no venue quotes within the limit"
+            )
             return [self._child(tranche, now_ns, self.end_ns)]
         if passive := self._passive(now_ns, view, due):
             return [passive]
@@ -319,7 +321,7 @@ class Parent(msgspec.Struct):
             self.next_dark_ns = min(self.next_dark_ns, self.start_ns + until)
         return [self._child(each, now_ns) for each in routes]
 
-    def _passive(self, now_ns: int, view: View, qty: int) -> Child | None:
+    def _passive(self, now_ns: int, view: MarketView, qty: int) -> ChildOrder | None:
         """Early in a slice, join the best price of the order's own side."""
         terms, sign = self.terms, self.terms.sign
         if not terms.passive:
@@ -339,18 +341,20 @@ class Parent(msgspec.Struct):
         ):
             return None
         child = self._child(
-            Route(LIT, qty, price, "rests: passive part of the slice"), now_ns, self.end_ns
+            RoutingDecision(LIT, qty, price, "rests: passive part of the slice"),
+            now_ns,
+            self.end_ns,
         )
         child.passive_ns = until_ns
         return child
 
-    def _child(self, order: Route, now_ns: int, expire_ns: int = 0) -> Child:
+    def _child(self, order: RoutingDecision, now_ns: int, expire_ns: int = 0) -> ChildOrder:
         self.child_count += 1
         self.revision += 1
         name = f"algo:{self.terms.strategy}:{self.id}.{self.child_count:x}"
-        child = Child(name, order.venue, self.terms.sign, order.qty, order.price, now_ns)
+        child = ChildOrder(name, order.venue, self.terms.sign, order.qty, order.price, now_ns)
         child.reason, child.expire_ns = order.reason[:REASON_MAX], expire_ns
         child.is_short, child.is_day = self.terms.is_short, bool(expire_ns) and self.terms.is_order
         self.children[name] = child
-        self.venues.setdefault(order.venue, Totals()).sent += order.qty
+        self.venues.setdefault(order.venue, VenueTotals()).sent += order.qty
         return child

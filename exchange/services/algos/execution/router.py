@@ -30,7 +30,7 @@ class VenueBook(NamedTuple):
     latency_ms: float = 0.0
 
 
-class View(NamedTuple):
+class MarketView(NamedTuple):
     """The books of all venues in one instrument, as an execution algorithm sees them.
 
     Attributes:
@@ -69,7 +69,7 @@ class View(NamedTuple):
         return (bid + ask) // 2 if bid and ask else 0
 
 
-class Route(NamedTuple):
+class RoutingDecision(NamedTuple):
     """A routing decision: the venue, quantity and price of one child order, and the reason."""
 
     venue: str
@@ -78,7 +78,9 @@ class Route(NamedTuple):
     reason: str
 
 
-def route(view: View, sign: int, qty: int, limit: int, *, try_dark: bool = False) -> list[Route]:
+def route(
+    view: MarketView, sign: int, qty: int, limit: int, *, try_dark: bool = False
+) -> list[RoutingDecision]:
     """At most one immediate order per venue. A price is taken only with every better one."""
     instrument, offers = view.instrument, view.offers(sign)
     if try_dark and (dark := _dark(view, sign, qty, limit)):
@@ -102,7 +104,7 @@ def route(view: View, sign: int, qty: int, limit: int, *, try_dark: bool = False
     )
     context = f"best quotes: {quotes}" + "".join(f"; dropped {each}" for each in view.dropped)
     return [
-        Route(
+        RoutingDecision(
             name,
             size,
             price,
@@ -113,7 +115,7 @@ def route(view: View, sign: int, qty: int, limit: int, *, try_dark: bool = False
     ]
 
 
-def _dark(view: View, sign: int, qty: int, limit: int) -> Route | None:
+def _dark(view: MarketView, sign: int, qty: int, limit: int) -> RoutingDecision | None:
     midpoint = view.midpoint(LIT)
     if not midpoint or not 0 < view.dark_min_qty <= qty:
         return None
@@ -124,4 +126,6 @@ def _dark(view: View, sign: int, qty: int, limit: int) -> Route | None:
     if saving <= 0 or sign * midpoint > sign * cap:
         return None
     inside, quote = (shown_price(view.instrument, price) for price in (midpoint, best))
-    return Route(DARK, qty, cap, f"midpoint {inside} beats {rival.venue} at {quote} after fees")
+    return RoutingDecision(
+        DARK, qty, cap, f"midpoint {inside} beats {rival.venue} at {quote} after fees"
+    )

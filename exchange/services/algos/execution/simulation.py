@@ -6,8 +6,8 @@ from collections.abc import Mapping
 
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import shown_price
-from exchange.services.algos.execution.parent import Child, Outcome, Parent
-from exchange.services.algos.execution.router import DARK, LIT, VenueBook, View
+from exchange.services.algos.execution.parent import ChildOrder, ChildOutcome, Parent
+from exchange.services.algos.execution.router import DARK, LIT, MarketView, VenueBook
 from exchange.services.algos.units import SIDE_NAMES, fee_of, qty_text, qty_units, value_units
 from exchange.sim import Market
 
@@ -34,7 +34,7 @@ class Simulation:
         self.parent, self._markets, self._member = parent, markets, member
         self._fees, self._dark_min_qty = fees_ppm or {}, dark_min_qty
         self.instrument: Instrument = markets[LIT].instrument(symbol)
-        self.children: list[Child] = []
+        self.children: list[ChildOrder] = []
         markets[LIT].drain()
 
     def step(self) -> None:
@@ -53,7 +53,7 @@ class Simulation:
             for child in parent.step(home.now_ns, self.view()):
                 self._send(child)
 
-    def view(self) -> View:
+    def view(self) -> MarketView:
         """The markets that are in continuous trading."""
         symbol, books = self.instrument.symbol, []
         for name, market in self._markets.items():
@@ -65,9 +65,9 @@ class Simulation:
                 bids, asks = ([(price, qty) for price, qty, _ in side] for side in sides)
                 books.append(VenueBook(name, bids, asks, self._fees.get(name, 0)))
         closed = "" if any(book.venue == LIT for book in books) else f"{symbol} is not trading"
-        return View(self.instrument, books, closed, self._dark_min_qty)
+        return MarketView(self.instrument, books, closed, self._dark_min_qty)
 
-    def _send(self, child: Child) -> None:
+    def _send(self, child: ChildOrder) -> None:
         market, instrument = self._markets[_host(child)], self.instrument
         flags = ["dark_book"] * (child.venue == DARK) + ["short_sell"] * child.is_short
         result = market.submit(
@@ -82,9 +82,9 @@ class Simulation:
         )
         self.children.append(child)
         if result.reason:
-            self.parent.report(child, Outcome(reject=result.reason), child.sent_ns)
+            self.parent.report(child, ChildOutcome(reject=result.reason), child.sent_ns)
 
-    def _outcome(self, child: Child) -> Outcome:
+    def _outcome(self, child: ChildOrder) -> ChildOutcome:
         market = self._markets[_host(child)]
         if child.withdraw:
             market.cancel(self._member, child.id)
@@ -93,8 +93,8 @@ class Simulation:
             raise LookupError(f"{child.id} is forgotten; call step before ending the day")
         qty, value = found.order.cum_qty, found.order.cum_notional
         fee = fee_of(self.instrument, qty, value, self._fees.get(_host(child), 0))
-        return Outcome(qty, value, fee, not found.order.leaves_qty)
+        return ChildOutcome(qty, value, fee, not found.order.leaves_qty)
 
 
-def _host(child: Child) -> str:
+def _host(child: ChildOrder) -> str:
     return LIT if child.venue == DARK else child.venue

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from exchange.model.units import NS_PER_S, PRICE_SCALE
 from exchange.services.algos.config import MakerConfig
-from exchange.services.algos.learning.flow import Frame, synthetic
+from exchange.services.algos.learning.flow import FlowFrame, synthetic
 from exchange.services.algos.making.quoter import Quoter
 from exchange.services.algos.units import SIDE_NAMES
 from exchange.sim import Market
@@ -37,12 +37,12 @@ class QuotingEnv(gymnasium.Env[Array, Array]):
     """
 
     def __init__(
-        self, flow: Callable[[int], Sequence[Frame]] = synthetic, maker: MakerConfig = MAKER
+        self, flow: Callable[[int], Sequence[FlowFrame]] = synthetic, maker: MakerConfig = MAKER
     ) -> None:
         self.observation_space = gymnasium.spaces.Box(-1, 1, (FEATURES,))
         self.action_space = gymnasium.spaces.Box(0, 1, (2,))
         self._flow, self._maker = flow, maker
-        self._frames: Sequence[Frame] = ()
+        self._frames: Sequence[FlowFrame] = ()
         self._second = 0
 
     def reset(

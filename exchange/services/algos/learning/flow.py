@@ -11,7 +11,7 @@ SECONDS = 120
 TAKE_CHANCE = 0.7
 
 
-class Frame(NamedTuple):
+class FlowFrame(NamedTuple):
     """One second of other traders' activity in the quoting environment.
 
     It has the best quotes as the second begins, and its aggressive orders as (signed quantity,
@@ -25,7 +25,7 @@ class Frame(NamedTuple):
     takers: Sequence[tuple[int, int]] = ()
 
 
-def synthetic(seed: int) -> list[Frame]:
+def synthetic(seed: int) -> list[FlowFrame]:
     """A random walk with a hidden drift, which shows in the book's imbalance and in who trades."""
     chance, price, drift, frames = random.Random(seed), 10_000.0, 0.0, []
     for _ in range(SECONDS + 1):
@@ -34,6 +34,6 @@ def synthetic(seed: int) -> list[Frame]:
         sign = 1 if chance.gauss(drift, 1) > 0 else -1
         order = sign * chance.randint(1, 20), middle + sign * math.ceil(chance.expovariate(1 / 3))
         takers = [order] if chance.random() < TAKE_CHANCE else []
-        frames.append(Frame(middle - 6, 50 + lean, middle + 6, 50 - lean, takers))
+        frames.append(FlowFrame(middle - 6, 50 + lean, middle + 6, 50 - lean, takers))
         price += chance.gauss(drift, 1)
     return frames

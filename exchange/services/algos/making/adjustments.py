@@ -19,7 +19,7 @@ from exchange.model.money.risk_event import (
 from exchange.services.algos.making.quoter import Quoter
 from exchange.services.algos.venues.retries import POLL_S
 from exchange.services.runtime import Shard
-from exchange.services.runtime.cluster.cluster_link import PRIMARY
+from exchange.services.runtime.cluster.connections import PRIMARY
 from exchange.services.runtime.cluster.venue_directory import local_id
 
 _KINDS = kinds_of(
@@ -28,7 +28,7 @@ _KINDS = kinds_of(
 _MOVES = frozenset({CommandKind.EXPORT_SYMBOL, CommandKind.IMPORT_SYMBOL})
 
 
-class Adjustments:
+class MakerAdjustments:
     """Applies changes of position or profit other than fills to one account's hosted makers."""
 
     def __init__(self, shard: Shard, account_id: int, quoters: Iterable[Quoter]) -> None:

@@ -16,7 +16,7 @@ from exchange.model.store.namespaces import BREACHES
 from exchange.model.venue.editions import default_of
 from exchange.services.algos.config import Config, MakerConfig
 from exchange.services.algos.execution.terms import DAY_NS
-from exchange.services.algos.making.adjustments import Adjustments
+from exchange.services.algos.making.adjustments import MakerAdjustments
 from exchange.services.algos.making.live import LiveMaker
 from exchange.services.algos.making.quoter import Quoter, black_scholes
 from exchange.services.algos.making.saved_pnl import keep_pnl
@@ -62,7 +62,7 @@ async def _make(
     if account is None:
         ctx.alarm(name, f"{member!r} has no account; create one and restart")
         return
-    adjustments = Adjustments(shard, account.account_id, quoters)
+    adjustments = MakerAdjustments(shard, account.account_id, quoters)
     seq = await adjustments.load(shard.directory_position.seq)
     if default_of(ctx.home.directory.edition, "keep_maker_pnl"):
         for quoter in quoters:

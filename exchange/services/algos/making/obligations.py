@@ -17,7 +17,7 @@ from exchange.feeds.refdata.records import decode_record
 from exchange.model.enums import Phase
 from exchange.model.market.instrument import Instrument
 from exchange.model.store.namespaces import DESIGNATIONS
-from exchange.services.algos.archive import Archive
+from exchange.services.algos.archive import AlgoArchive
 from exchange.services.algos.config import Config
 from exchange.services.algos.execution.terms import DAY_NS
 from exchange.services.algos.units import BP, parse_qty, qty_text
@@ -29,7 +29,7 @@ SAMPLE_S = 1.0
 _UNDISPLAYED = api.ORDER_FLAG_HIDDEN | api.ORDER_FLAG_ALL_OR_NONE | api.ORDER_FLAG_DARK_BOOK
 
 
-class Tally(msgspec.Struct):
+class ObligationTally(msgspec.Struct):
     """A designated market maker's quoting obligation, and the sums of its compliance samples."""
 
     member: str
@@ -75,13 +75,13 @@ def _is_displayed(order: api.Order) -> bool:
     )
 
 
-class Obligations:
+class MakerObligations:
     """Designates market makers, and measures how well they meet their quoting obligations.
 
     Designations are replicated records. Each version of one has its own tally per day.
     """
 
-    def __init__(self, ctx: Context[Config], archive: Archive) -> None:
+    def __init__(self, ctx: Context[Config], archive: AlgoArchive) -> None:
         self._ctx, self._archive, self._changed = ctx, archive, asyncio.Event()
         ctx.spawn(self._sample())
 
@@ -108,14 +108,16 @@ class Obligations:
             parse_qty(instrument, "min_qty", request.min_qty),
             request.min_presence,
         )
-        value = msgspec.json.encode(Tally(request.member, instrument.instrument_id, *terms))
+        value = msgspec.json.encode(
+            ObligationTally(request.member, instrument.instrument_id, *terms)
+        )
         if key not in known or known[key].value != value:
             await ctx.put_record(DESIGNATIONS, key, value)
         self._changed.set()
 
     async def report(self, member: str, day: int) -> list[pb.MakerObligation]:
         """One member's results, or with "" everyone's."""
-        tallies = await self._archive.between("tallies", Tally, day, day + DAY_NS)
+        tallies = await self._archive.between("tallies", ObligationTally, day, day + DAY_NS)
         return [
             pb.MakerObligation(
                 member=each.member,
@@ -145,8 +147,8 @@ class Obligations:
             for name, record in records:
                 day = time.time_ns() // DAY_NS
                 key = f"{day}/{record.version}"
-                tally = await self._archive.get("tallies", key, Tally) or decode_record(
-                    DESIGNATIONS, name, record.value, Tally
+                tally = await self._archive.get("tallies", key, ObligationTally) or decode_record(
+                    DESIGNATIONS, name, record.value, ObligationTally
                 )
                 instrument = ctx.directory.instrument(tally.instrument_id)
                 if instrument and ctx.directory.phase(tally.instrument_id) == Phase.CONTINUOUS:

@@ -19,7 +19,7 @@ STEPS = 100
 """With an unchanged position, the P&L is saved when it has moved by `max_loss` / STEPS."""
 
 
-class _Saved(msgspec.Struct, frozen=True):
+class _SavedPnl(msgspec.Struct, frozen=True):
     """A hosted market maker's P&L as stored, with the settings that it belongs to."""
 
     settings: MakerConfig
@@ -28,8 +28,8 @@ class _Saved(msgspec.Struct, frozen=True):
 
 def keep_pnl(ctx: Context[Config], key: str, quoter: Quoter) -> None:
     """Resume the P&L of the same settings, and save it from now on. Load the position first."""
-    unreadable, last = _Saved(quoter.config, Pnl(0)), None
-    saved = ctx.records.decoded_or(MAKER_PNL, key, _Saved, unreadable)
+    unreadable, last = _SavedPnl(quoter.config, Pnl(0)), None
+    saved = ctx.records.decoded_or(MAKER_PNL, key, _SavedPnl, unreadable)
     if saved is unreadable:
         quoter.breach = quoter.breach or "its saved P&L cannot be read"
     elif saved and saved.settings == quoter.config:
@@ -47,6 +47,6 @@ async def _save(ctx: Context[Config], key: str, quoter: Quoter, last: Pnl | None
         is_alike = last and (last.inventory, bool(last.fair)) == (pnl.inventory, bool(pnl.fair))
         if last and is_alike and abs(pnl.profit - last.profit) < step:
             continue
-        value = msgspec.json.encode(_Saved(quoter.config, pnl))
+        value = msgspec.json.encode(_SavedPnl(quoter.config, pnl))
         await persist(ctx, f"maker {key} P&L", partial(ctx.put_record, MAKER_PNL, key, value))
         last = pnl

@@ -17,13 +17,18 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
 from exchange.redaction import describe
 from exchange.services.algos.config import Config
-from exchange.services.algos.execution.parent import AWAY_REJECT, UNVERIFIED, Child, Outcome
+from exchange.services.algos.execution.parent import (
+    AWAY_REJECT,
+    UNVERIFIED,
+    ChildOrder,
+    ChildOutcome,
+)
 from exchange.services.algos.execution.router import DARK, LIT
 from exchange.services.algos.units import CASH, SIDE_NAMES, fee_of, qty_text
 from exchange.services.algos.venues.connector import VENUE_ERRORS, Connector
 from exchange.services.algos.venues.grpc_venue import GrpcVenue
-from exchange.services.algos.venues.holds import Account, Hold
-from exchange.services.algos.venues.markets import Markets
+from exchange.services.algos.venues.holds import AccountHolds, AwayOrderHold
+from exchange.services.algos.venues.markets import RoutedMarkets
 from exchange.services.algos.venues.retries import POLL_S, persist, refusal_of
 from exchange.services.runtime import Context, Principal, Shard
 
@@ -33,7 +38,7 @@ ID_MEMORY_NS = 60 * NS_PER_S
 """A venue may have forgotten an older child, because its trading day may have ended."""
 
 
-class Broker:
+class ChildOrderExecutor:
     """Sends child orders to a venue, and books their fills, for one account and instrument.
 
     `splits` grows with each split of that instrument.
@@ -42,9 +47,9 @@ class Broker:
     def __init__(
         self,
         ctx: Context[Config],
-        markets: Markets,
+        markets: RoutedMarkets,
         owner: Principal,
-        account: Account,
+        account: AccountHolds,
         instrument: Instrument,
         *,
         shard: Shard,
@@ -60,7 +65,7 @@ class Broker:
         """With its present symbol."""
         return self._ctx.directory.instrument(self._listed.instrument_id) or self._listed
 
-    async def work(self, child: Child, *, is_new: bool) -> AsyncIterator[Outcome]:
+    async def work(self, child: ChildOrder, *, is_new: bool) -> AsyncIterator[ChildOutcome]:
         """The child's outcomes up to the final one. A recovered child is resolved, never sent."""
         if child.venue not in {LIT, DARK}:
             yield await self._away(child, is_new=is_new)
@@ -84,7 +89,7 @@ class Broker:
             found = await persist(self._ctx, "order status", status)
             outcome = found or _missing(child)
 
-    async def _enter(self, venue: Connector, child: Child, *, is_new: bool) -> Outcome:
+    async def _enter(self, venue: Connector, child: ChildOrder, *, is_new: bool) -> ChildOutcome:
         refusal = ""
         if is_new:
             try:
@@ -102,33 +107,35 @@ class Broker:
                 refusal = refusal_of(error)
         resolve = partial(venue.resolve, self._instrument, child)
         found = await persist(self._ctx, f"unknown outcome at {child.venue}", resolve)
-        return found or (Outcome(reject=refusal) if refusal else _missing(child))
+        return found or (ChildOutcome(reject=refusal) if refusal else _missing(child))
 
-    async def _away(self, child: Child, *, is_new: bool) -> Outcome:
-        hold = Hold(self._ctx, self._shard, self._home, self._account, child)
+    async def _away(self, child: ChildOrder, *, is_new: bool) -> ChildOutcome:
+        hold = AwayOrderHold(self._ctx, self._shard, self._home, self._account, child)
         outcome = await self._execute(child, hold, is_new=is_new)
         await hold.release(self._instrument, partial(self._book, child, outcome))
         return outcome
 
-    async def _execute(self, child: Child, hold: Hold, *, is_new: bool) -> Outcome:
+    async def _execute(
+        self, child: ChildOrder, hold: AwayOrderHold, *, is_new: bool
+    ) -> ChildOutcome:
         if child.venue not in self._markets.away:
-            return Outcome(reject=UNVERIFIED)
+            return ChildOutcome(reject=UNVERIFIED)
         config, venue = self._markets.away[child.venue]
         if is_new and (reject := await hold.take(self._instrument, config.fee_ppm)):
-            return Outcome(reject=reject)
+            return ChildOutcome(reject=reject)
         outcome = await self._enter(venue, child, is_new=is_new)
         while not outcome.is_final:
             await asyncio.sleep(POLL_S)
             outcome = await self._enter(venue, child, is_new=False)
         if outcome.reject not in {"", UNVERIFIED}:
             self._markets.drop(child.venue, self._instrument, "did not take an order")
-            return Outcome(reject=AWAY_REJECT + outcome.reject)
+            return ChildOutcome(reject=AWAY_REJECT + outcome.reject)
         return self._with_fee(outcome, config.fee_ppm)
 
-    def _with_fee(self, outcome: Outcome, ppm: int) -> Outcome:
+    def _with_fee(self, outcome: ChildOutcome, ppm: int) -> ChildOutcome:
         return outcome._replace(fee=fee_of(self._instrument, outcome.filled, outcome.value, ppm))
 
-    async def _book(self, child: Child, outcome: Outcome, settles: str) -> None:
+    async def _book(self, child: ChildOrder, outcome: ChildOutcome, settles: str) -> None:
         if not outcome.filled:
             return
         instrument, legs = self._instrument, []
@@ -184,12 +191,12 @@ class Broker:
                 )
 
 
-def _after_splits(outcome: Outcome, ratio: Fraction) -> Outcome:
+def _after_splits(outcome: ChildOutcome, ratio: Fraction) -> ChildOutcome:
     """A fill in today's shares. The member neither gets nor pays for a fraction of one."""
     qty = outcome.filled * ratio
     return outcome._replace(filled=int(qty), value=outcome.value * int(qty) // qty)
 
 
-def _missing(child: Child) -> Outcome:
+def _missing(child: ChildOrder) -> ChildOutcome:
     is_recent = time.time_ns() - child.sent_ns < ID_MEMORY_NS
     return child.outcome._replace(is_final=True, reject="NOT_RECEIVED" if is_recent else UNVERIFIED)

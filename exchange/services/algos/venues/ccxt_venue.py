@@ -14,10 +14,10 @@ from exchange.model.notation.decimals import parse_decimal
 from exchange.model.notation.price_scale import shown_price
 from exchange.model.units import NS_PER_S
 from exchange.redaction import describe
-from exchange.services.algos.execution.parent import UNVERIFIED, Child, Outcome
+from exchange.services.algos.execution.parent import UNVERIFIED, ChildOrder, ChildOutcome
 from exchange.services.algos.execution.router import Levels
 from exchange.services.algos.units import SIDE_NAMES, qty_text, qty_units, value_units
-from exchange.services.algos.venues.ccxt_profiles import PROFILES, Profile
+from exchange.services.algos.venues.ccxt_profiles import PROFILES, CcxtProfile
 from exchange.services.algos.venues.connector import DEPTH, require_terms, well_formed
 from exchange.services.runtime.outbound.outside_venue import ANSWER_S, OutsideVenue
 
@@ -35,7 +35,7 @@ class CcxtVenue:
 
     def __init__(self, venue: OutsideVenue, symbols: Mapping[str, str]) -> None:
         self._ccxt, self._client, self._symbols = venue.ccxt, venue.ccxt_client(), symbols
-        self._profile = PROFILES.get(self._client.id, Profile())
+        self._profile = PROFILES.get(self._client.id, CcxtProfile())
         self._loading: asyncio.Task[Any] | None = None
         self._order_ids: dict[str, str] = {}
 
@@ -57,12 +57,12 @@ class CcxtVenue:
         async with self._market(instrument) as symbol:
             require_terms(instrument, symbol, self._client.markets[symbol]["quote"], 1)
 
-    async def send(self, instrument: Instrument, child: Child) -> Outcome:
+    async def send(self, instrument: Instrument, child: ChildOrder) -> ChildOutcome:
         """Enter an immediate-or-cancel order."""
         errors = self._ccxt
         async with self._market(instrument) as symbol:
             if time.time_ns() - child.sent_ns > SEND_WITHIN_NS:
-                return Outcome(reject="the child was too old to send")
+                return ChildOutcome(reject="the child was too old to send")
             try:
                 order = await self._client.create_order(
                     symbol,
@@ -78,10 +78,10 @@ class CcxtVenue:
                 errors.AuthenticationError,
                 errors.BadSymbol,
             ) as error:
-                return Outcome(reject=type(error).__name__)
+                return ChildOutcome(reject=type(error).__name__)
             return self._outcome(instrument, child, order)
 
-    async def resolve(self, instrument: Instrument, child: Child) -> Outcome | None:
+    async def resolve(self, instrument: Instrument, child: ChildOrder) -> ChildOutcome | None:
         """A child's state. Its absence is never certain, so that ends as UNVERIFIED."""
         async with self._market(instrument) as symbol:
             known = self._order_ids.get(child.id)
@@ -90,13 +90,13 @@ class CcxtVenue:
             except self._ccxt.OrderNotFound:
                 order = None
             except (self._ccxt.ArgumentsRequired, self._ccxt.NotSupported):  # no retry would help
-                return Outcome(reject=UNVERIFIED)
+                return ChildOutcome(reject=UNVERIFIED)
             if order is None:
                 if known or time.time_ns() - child.sent_ns < GIVEN_UP_NS:
                     raise ConnectionError(
                         f"OrderNotFound: {self._client.id} does not show {child.id}"
                     )
-                return Outcome(reject=UNVERIFIED)
+                return ChildOutcome(reject=UNVERIFIED)
             if order["status"] == "open":  # the venue has ignored the time in force
                 await self._client.cancel_order(order["id"], symbol)
             return self._outcome(instrument, child, order)
@@ -124,15 +124,17 @@ class CcxtVenue:
         except self._ccxt.BaseError as error:  # its text may hold a signed URL
             raise ConnectionError(describe(error).partition("?")[0][:200]) from None
 
-    def _outcome(self, instrument: Instrument, child: Child, order: dict[str, Any]) -> Outcome:
+    def _outcome(
+        self, instrument: Instrument, child: ChildOrder, order: dict[str, Any]
+    ) -> ChildOutcome:
         if order["status"] not in _FINAL or order["filled"] is None:
             self._order_ids[child.id] = order["id"]
-            return Outcome(is_final=False)
+            return ChildOutcome(is_final=False)
         filled = qty_units(instrument, str(order["filled"]))
         if not 0 <= filled <= child.qty:
             raise ValueError(f"filled {order['filled']} is outside the order's quantity")
         self._order_ids.pop(child.id, None)
         if not filled:
-            return Outcome()
+            return ChildOutcome()
         price = parse_decimal(str(order["cost"])) / parse_decimal(str(order["filled"]))
-        return Outcome(filled, value_units(instrument, price, filled))
+        return ChildOutcome(filled, value_units(instrument, price, filled))

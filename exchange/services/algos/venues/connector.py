@@ -10,7 +10,7 @@ from typing import Protocol
 from exchange.client import ClientError
 from exchange.model.market.instrument import Instrument
 from exchange.redaction import describe
-from exchange.services.algos.execution.parent import Child, Outcome
+from exchange.services.algos.execution.parent import ChildOrder, ChildOutcome
 from exchange.services.algos.execution.router import Levels
 
 DEPTH = 20
@@ -48,10 +48,10 @@ class Connector(Protocol):
     async def book(self, instrument: Instrument) -> tuple[Levels, Levels]:
         """Bids and asks that can be traded now."""
 
-    async def send(self, instrument: Instrument, child: Child) -> Outcome:
+    async def send(self, instrument: Instrument, child: ChildOrder) -> ChildOutcome:
         """Enter a child."""
 
-    async def resolve(self, instrument: Instrument, child: Child) -> Outcome | None:
+    async def resolve(self, instrument: Instrument, child: ChildOrder) -> ChildOutcome | None:
         """A child's state, or None if it has not arrived and now never can.
 
         A cancel request under the child's own id uses that id up. The venue then rejects a late

@@ -10,10 +10,10 @@ from exchange.client import new_id
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import parse_decimal
 from exchange.model.notation.price_scale import shown_price
-from exchange.protocols.fix.codec import Field, Message, fields, timestamp
-from exchange.protocols.fix.connection import Connection
-from exchange.protocols.fix.session import Session
-from exchange.services.algos.execution.parent import Child, Outcome
+from exchange.protocols.fix.codec import Field, FixMessage, fields, timestamp
+from exchange.protocols.fix.connection import FixConnection
+from exchange.protocols.fix.session import FixSession
+from exchange.services.algos.execution.parent import ChildOrder, ChildOutcome
 from exchange.services.algos.execution.router import Levels
 from exchange.services.algos.units import qty_text, qty_units, value_units
 from exchange.services.algos.venues.connector import (
@@ -35,9 +35,9 @@ class FixVenue:
 
     def __init__(self, venue: OutsideVenue, symbols: Mapping[str, str]) -> None:
         self._venue, self._symbols = venue, symbols
-        self._link: tuple[Session, Connection] | None = None
+        self._link: tuple[FixSession, FixConnection] | None = None
         self._connecting = asyncio.Lock()
-        self._inboxes: dict[str, asyncio.Queue[Message]] = {}
+        self._inboxes: dict[str, asyncio.Queue[FixMessage]] = {}
         self._checked_until: dict[str, float] = {}
 
     async def book(self, instrument: Instrument) -> tuple[Levels, Levels]:
@@ -78,7 +78,7 @@ class FixVenue:
         require_terms(instrument, str(symbol[1]), currency, multiplier)
         self._checked_until[instrument.symbol] = time.monotonic() + TERMS_CHECKED_S
 
-    async def send(self, instrument: Instrument, child: Child) -> Outcome:
+    async def send(self, instrument: Instrument, child: ChildOrder) -> ChildOutcome:
         """Enter an immediate-or-cancel order and wait for its last report."""
         order = [*self._order(instrument, child), (40, 2), (59, 3)]
         order.append((44, shown_price(instrument, child.price)))
@@ -90,7 +90,7 @@ class FixVenue:
             ),
         )
 
-    async def resolve(self, instrument: Instrument, child: Child) -> Outcome | None:
+    async def resolve(self, instrument: Instrument, child: ChildOrder) -> ChildOutcome | None:
         """A child's state, or None if it has not arrived and now never can."""
         order = self._order(instrument, child)
         answer = await self._ask("F", [*order, (41, child.id)], lambda _: True)
@@ -107,14 +107,14 @@ class FixVenue:
     def _symbol(self, instrument: Instrument) -> Field:
         return 55, self._symbols.get(instrument.symbol, instrument.symbol)
 
-    def _order(self, instrument: Instrument, child: Child) -> list[Field]:
+    def _order(self, instrument: Instrument, child: ChildOrder) -> list[Field]:
         side = 1 if child.sign > 0 else 5 if child.is_short else 2
         qty, now = qty_text(instrument, child.qty), timestamp(time.time())
         return [(11, child.id), self._symbol(instrument), (54, side), (38, qty), (60, now)]
 
     async def _ask(
-        self, kind: str, body: list[Field], is_answer: Callable[[Message], bool]
-    ) -> Message:
+        self, kind: str, body: list[Field], is_answer: Callable[[FixMessage], bool]
+    ) -> FixMessage:
         """Send a request whose first field is its id."""
         key = str(body[0][1])
         inbox = self._inboxes[key] = asyncio.Queue()
@@ -127,7 +127,7 @@ class FixVenue:
         finally:
             del self._inboxes[key]
 
-    async def _session(self) -> Session:
+    async def _session(self) -> FixSession:
         async with self._connecting:
             if self._link is None or self._link[1].closed.is_set():
                 session = self._venue.fix_session("ROUTER")
@@ -135,18 +135,18 @@ class FixVenue:
                 self._link = session, await self._venue.fix_logon(session, heartbeat_s=10)
             return self._link[0]
 
-    def _deliver(self, message: Message) -> None:
+    def _deliver(self, message: FixMessage) -> None:
         key = message.get(11) or message.get(262) or message.get(320) or message.get(379, "")
         if inbox := self._inboxes.get(key):
             inbox.put_nowait(message)
 
 
-def _outcome(instrument: Instrument, child: Child, report: Message) -> Outcome:
+def _outcome(instrument: Instrument, child: ChildOrder, report: FixMessage) -> ChildOutcome:
     if report[35] == "j" or report.get(39) == "8":
-        return Outcome(reject=report.get(58, "rejected")[:100])
+        return ChildOutcome(reject=report.get(58, "rejected")[:100])
     with well_formed():
         filled = qty_units(instrument, report[14])
         if not 0 <= filled <= child.qty:
             raise ValueError(f"CumQty {report[14]} is outside the order's quantity")
         value = value_units(instrument, report[6], filled) if filled else 0
-        return Outcome(filled, value, is_final=report[39] in _FINAL)
+        return ChildOutcome(filled, value, is_final=report[39] in _FINAL)

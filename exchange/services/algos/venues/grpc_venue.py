@@ -16,7 +16,7 @@ from exchange.model.notation.price_scale import PriceScale, shown_price
 from exchange.model.reject import RejectReason
 from exchange.protocols.gateway_link.commands import PlainOrder
 from exchange.protocols.gateway_link.reports import AnyReport
-from exchange.services.algos.execution.parent import Child, Outcome
+from exchange.services.algos.execution.parent import ChildOrder, ChildOutcome
 from exchange.services.algos.execution.router import DARK, Levels
 from exchange.services.algos.units import cash_units, qty_text, qty_units, value_units
 from exchange.services.algos.venues.connector import DEPTH, TERMS_CHECKED_S, require_terms
@@ -54,21 +54,21 @@ class GrpcVenue:
         )
         return (bids, asks) if book.phase == api.PHASE_CONTINUOUS else ([], [])
 
-    async def send(self, instrument: Instrument, child: Child, **options: Any) -> Outcome:
+    async def send(self, instrument: Instrument, child: ChildOrder, **options: Any) -> ChildOutcome:
         """Enter a child; `options` are those of `submit_order`."""
         listing = await self._listing(instrument)
         try:
             reports = await self._submit(instrument, child, listing, options)
         except (ValueError, InvalidRequestError) as error:
-            return Outcome(reject=str(error))
+            return ChildOutcome(reject=str(error))
         if reason := reports[0].reject_reason:
-            return Outcome(reject=RejectReason(reason).name)
+            return ChildOutcome(reject=RejectReason(reason).name)
         own = [report for report in reports if report.order_id == reports[0].order_id]
         fee = sum(cash_units(report.commission) for report in own)
         return (await self._outcome(instrument, child, own[-1]))._replace(fee=fee)
 
     async def _submit(
-        self, instrument: Instrument, child: Child, listing: _Listing, options: dict[str, Any]
+        self, instrument: Instrument, child: ChildOrder, listing: _Listing, options: dict[str, Any]
     ) -> Sequence[AnyReport]:
         symbol, prices, qtys = listing
         side = Side.BUY if child.sign > 0 else Side.SELL
@@ -94,12 +94,12 @@ class GrpcVenue:
         )
         return answer.reports
 
-    async def resolve(self, instrument: Instrument, child: Child) -> Outcome | None:
+    async def resolve(self, instrument: Instrument, child: ChildOrder) -> ChildOutcome | None:
         """A child's state, or None if it has not arrived and now never can."""
         await self.client.cancel_order(child.id, cl_ord_id=child.id)
         return await self.status(instrument, child)
 
-    async def status(self, instrument: Instrument, child: Child) -> Outcome | None:
+    async def status(self, instrument: Instrument, child: ChildOrder) -> ChildOutcome | None:
         """A child's state, after canceling it if it is to be withdrawn."""
         if child.withdraw:
             await self.client.cancel_order(child.id)
@@ -108,7 +108,7 @@ class GrpcVenue:
         except NotFoundError:
             return None
         if order.reject_reason:
-            return Outcome(reject=RejectReason(order.reject_reason).name)
+            return ChildOutcome(reject=RejectReason(order.reject_reason).name)
         return await self._outcome(instrument, child, order)
 
     async def close(self) -> None:
@@ -127,7 +127,7 @@ class GrpcVenue:
         qtys = PriceScale(await self.client.qty_decimals(symbol))
         return symbol, await self.client.price_scale(symbol), qtys
 
-    async def _outcome(self, instrument: Instrument, child: Child, order: Any) -> Outcome:
+    async def _outcome(self, instrument: Instrument, child: ChildOrder, order: Any) -> ChildOutcome:
         _, prices, qtys = await self._listing(instrument)
         filled = qty_units(instrument, qtys.text(order.cum_qty))
         if (size := qty_units(instrument, qtys.text(order.order_qty))) > child.qty:
@@ -135,4 +135,6 @@ class GrpcVenue:
         value = int(order.cum_notional or 0) - prices.offset * order.cum_qty
         value *= 10 ** (instrument.price_decimals + instrument.qty_decimals)
         value //= 10 ** (prices.decimals + qtys.decimals)
-        return Outcome(filled, value + instrument.price_offset * filled, 0, not order.leaves_qty)
+        return ChildOutcome(
+            filled, value + instrument.price_offset * filled, 0, not order.leaves_qty
+        )

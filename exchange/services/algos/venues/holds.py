@@ -31,7 +31,7 @@ from exchange.model.reject import RejectReason
 from exchange.model.units import CASH_DECIMALS, PRICE_MAX
 from exchange.model.versions.rules_version import RULES_10
 from exchange.services.algos.config import Config
-from exchange.services.algos.execution.parent import FUNDS_HELD, Child
+from exchange.services.algos.execution.parent import FUNDS_HELD, ChildOrder
 from exchange.services.algos.units import BP, CASH, fee_of, on_tick
 from exchange.services.algos.venues.connector import VENUE_ERRORS
 from exchange.services.algos.venues.grpc_venue import GrpcVenue
@@ -54,7 +54,7 @@ _cash = partial(parse_units, decimals=CASH_DECIMALS, most=None)
 
 
 @dataclass
-class Account:
+class AccountHolds:
     """The state of one account's holds for child orders that were routed to other venues.
 
     `doubled` has the children whose stop order and payable both count.
@@ -72,14 +72,19 @@ class Account:
         return FUNDS_HELD if overlaps and reject in _LACKS_FUNDS else reject
 
 
-class Hold:
+class AwayOrderHold:
     """The reservation of funds here for one child order that is routed to another venue.
 
     Its state is in the engine, so any copy of the service can release it.
     """
 
     def __init__(
-        self, ctx: Context[Config], shard: Shard, home: GrpcVenue, account: Account, child: Child
+        self,
+        ctx: Context[Config],
+        shard: Shard,
+        home: GrpcVenue,
+        account: AccountHolds,
+        child: ChildOrder,
     ) -> None:
         self._ctx, self._client, self._home = ctx, shard.client, home
         self._account, self._child = account, child
@@ -228,7 +233,7 @@ def _counts_orders(limits: risk.AccountLimits) -> bool:
     )
 
 
-def _is_prepaid(instrument: Instrument, child: Child, limits: risk.AccountLimits) -> bool:
+def _is_prepaid(instrument: Instrument, child: ChildOrder, limits: risk.AccountLimits) -> bool:
     """Whether a payable does all that the stop order did."""
     is_derivative = instrument.asset_class == AssetClass.FUTURE or instrument.option.underlying_id
     spends_balance = bool(instrument.base_asset) or (child.sign > 0 and not is_derivative)

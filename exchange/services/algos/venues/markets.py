@@ -17,7 +17,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
 from exchange.model.venue.editions import default_of
 from exchange.services.algos.config import Config, VenueConfig
-from exchange.services.algos.execution.router import LIT, VenueBook, View
+from exchange.services.algos.execution.router import LIT, MarketView, VenueBook
 from exchange.services.algos.venues.ccxt_profiles import PROFILES
 from exchange.services.algos.venues.ccxt_venue import CcxtVenue
 from exchange.services.algos.venues.connector import DEPTH, VENUE_ERRORS, Connector
@@ -36,7 +36,7 @@ SMOOTHING = 0.1
 
 
 @dataclass
-class Quality:
+class VenueQuality:
     """Moving averages of a venue's fill probability and latency, for the order router."""
 
     fill_probability: float = 1.0
@@ -49,10 +49,10 @@ class Quality:
 
 
 @dataclass
-class Feed:
+class CachedMarketView:
     """The order router's cached books of one instrument, and the totals of its trades here."""
 
-    view: View | None = None
+    view: MarketView | None = None
     asked_at: float = 0.0
     ready_at: float = 0.0
     seq: int = 0
@@ -61,25 +61,27 @@ class Feed:
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
 
-class Markets:
+class RoutedMarkets:
     """The order router's connectors and live books: this exchange and the outside venues."""
 
     def __init__(self, ctx: Context[Config]) -> None:
         self._ctx = ctx
         self.away: dict[str, tuple[VenueConfig, Connector]] = {}
-        self.quality: dict[str, Quality] = defaultdict(Quality)
-        self.feeds: dict[int, Feed] = defaultdict(Feed)
+        self.quality: dict[str, VenueQuality] = defaultdict(VenueQuality)
+        self.feeds: dict[int, CachedMarketView] = defaultdict(CachedMarketView)
         self._dropped: dict[tuple[str, int], tuple[float, str]] = {}
         self._settings, self._settings_until = GetRiskSettingsResponse(), 0.0
 
     @classmethod
-    async def open(cls, ctx: Context[Config]) -> Markets:
+    async def open(cls, ctx: Context[Config]) -> RoutedMarkets:
         """With a connector for each configured venue. Raises OperatorFault."""
         markets = cls(ctx)
         markets.away = {x.name: (x, await _connector(ctx, x)) for x in ctx.config.venues}
         return markets
 
-    async def view(self, instrument: Instrument, member: str = "", after: float = 0.0) -> View:
+    async def view(
+        self, instrument: Instrument, member: str = "", after: float = 0.0
+    ) -> MarketView:
         """The market with a member's fees, requested later than the monotonic time `after`."""
         feed, now = self.feeds[instrument.instrument_id], time.monotonic()
         async with feed.lock:
@@ -88,7 +90,7 @@ class Markets:
                 try:
                     feed.view = await self._fetch(instrument, feed)
                 except ClientError as error:
-                    feed.view = View(instrument, closed=f"no market data: {error.reason}")
+                    feed.view = MarketView(instrument, closed=f"no market data: {error.reason}")
                 feed.ready_at = time.monotonic()
         fee = self.fees(member, instrument.symbol).taker_ppm
         books = [b._replace(fee_ppm=fee) if b.venue == LIT else b for b in feed.view.books]
@@ -105,7 +107,7 @@ class Markets:
         """Leave a venue out for a while."""
         self._dropped[venue, instrument.instrument_id] = time.monotonic() + DROPPED_S, why
 
-    async def _fetch(self, instrument: Instrument, feed: Feed) -> View:
+    async def _fetch(self, instrument: Instrument, feed: CachedMarketView) -> MarketView:
         client, symbol = self._ctx.client, instrument.symbol
         if time.monotonic() > self._settings_until:
             self._settings = await client.risk_settings()
@@ -127,7 +129,7 @@ class Markets:
             closed = f"{symbol} is not in continuous trading ({Phase(book.phase).name.lower()})"
         elif away and time.monotonic() - asked_at > self._ctx.config.stale_ms / 1000:
             closed = "market data is stale"
-        return View(
+        return MarketView(
             instrument,
             [home, *(each for each in away if isinstance(each, VenueBook))],
             closed,
@@ -141,7 +143,7 @@ class Markets:
         listed = await self._ctx.shard_of(instrument.symbol).client.perpetuals()
         return any(one.symbol == instrument.symbol for one in listed)
 
-    async def _count_trades(self, symbol: str, feed: Feed) -> None:
+    async def _count_trades(self, symbol: str, feed: CachedMarketView) -> None:
         is_idle = feed.view is None or time.monotonic() - feed.ready_at > IDLE_S
         trades = []
         for limit in (8, 128, 2048, 32_768):

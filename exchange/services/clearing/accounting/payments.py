@@ -18,12 +18,12 @@ from exchange.model.money.payments import (
 )
 from exchange.model.money.risk_event import CashAdjusted
 from exchange.model.store.record_store import StoredRecord
-from exchange.services.clearing.books import chart
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books import chart_of_accounts
+from exchange.services.clearing.books.open_state import ClearingBooks
 
 
 @contextmanager
-def cash_event(books: Books, event: CashAdjusted) -> Iterator[None]:
+def cash_event(books: ClearingBooks, event: CashAdjusted) -> Iterator[None]:
     """The entry of a credit or debit. The caller books the account's side inside it."""
     word, _, key = event.reason.partition(" ")
     kind = DEPOSIT if word in {DEPOSIT, REVERSAL} else WITHDRAWAL
@@ -37,7 +37,7 @@ def cash_event(books: Books, event: CashAdjusted) -> Iterator[None]:
         _restate(books, old, new)
 
 
-def follow_postings(books: Books, record: StoredRecord) -> None:
+def follow_postings(books: ClearingBooks, record: StoredRecord) -> None:
     """Book what has changed since each payment's last posting."""
     postings = read_record(record.namespace, record.key, record.value, list[PaymentPosting])
     if postings is None or not all(map(_is_storable, postings)):
@@ -57,22 +57,28 @@ def _is_storable(one: PaymentPosting) -> bool:
     return 0 <= one.account_id < 2**32 and "\0" not in words
 
 
-def _restate(books: Books, old: PaymentPosting | None, new: PaymentPosting) -> None:
+def _restate(books: ClearingBooks, old: PaymentPosting | None, new: PaymentPosting) -> None:
     if old:
         _book(books, old, -1)
     _book(books, new, 1)
     books.history.put_payment(new, "" if old and old.fee == new.fee else books.head.date)
 
 
-def _book(books: Books, one: PaymentPosting, sign: int) -> None:
+def _book(books: ClearingBooks, one: PaymentPosting, sign: int) -> None:
     """Cash events are booked against UNASSIGNED, also those from before the general ledger."""
-    general, rest = books.general, chart.UNCREDITED
+    general, rest = books.general, chart_of_accounts.UNCREDITED
     if one.kind == WITHDRAWAL:
         general.unpaid.add((one.account_id, one.asset), sign * (one.custody - one.booked - one.fee))
         owner = general.name_of(one.account_id)
-        rest = chart.UNPAID if owner == chart.CUSTOMERS else owner
-    fees = chart.NETWORK_FEES if one.kind == COSTS else chart.PAYMENT_FEES
-    custody = chart.CUSTODY + ledger_name(one.custodian) if one.custodian else chart.UNASSIGNED
+        rest = chart_of_accounts.UNPAID if owner == chart_of_accounts.CUSTOMERS else owner
+    fees = chart_of_accounts.NETWORK_FEES if one.kind == COSTS else chart_of_accounts.PAYMENT_FEES
+    custody = (
+        chart_of_accounts.CUSTODY + ledger_name(one.custodian)
+        if one.custodian
+        else chart_of_accounts.UNASSIGNED
+    )
     general.post(one.kind, one.asset, sign * one.custody, debit=custody, credit=rest)
-    general.post(one.kind, one.asset, sign * one.booked, debit=rest, credit=chart.UNASSIGNED)
+    general.post(
+        one.kind, one.asset, sign * one.booked, debit=rest, credit=chart_of_accounts.UNASSIGNED
+    )
     general.post("payment fee", one.asset, sign * one.fee, debit=rest, credit=fees)

@@ -11,17 +11,17 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from exchange.ledger.claims import Pool
+from exchange.ledger.claims import PerpetualPoolClaim
 from exchange.model.enums import PositionSide
 from exchange.model.money.perpetual import LeverageChanged, MarginMode, MarginMoved, MarginWarning
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import WarnedPool
 
 Position = tuple[int, int]
 """A signed quantity, and its cost."""
 
 
-def follow(books: Books, event: LeverageChanged | MarginMoved | MarginWarning) -> None:
+def follow(books: ClearingBooks, event: LeverageChanged | MarginMoved | MarginWarning) -> None:
     """Apply an event that has the books' ids."""
     account, key = event.account_id, event.instrument_id
     instrument = books.market.instruments[key]
@@ -54,7 +54,7 @@ def follow(books: Books, event: LeverageChanged | MarginMoved | MarginWarning) -
     _keep(books, (account, instrument.currency), warned)
 
 
-def margin_pools(books: Books) -> Iterator[Pool]:
+def margin_pools(books: ClearingBooks) -> Iterator[PerpetualPoolClaim]:
     """The pools that have a deficit, and each account's others of a currency as one."""
     market, gains = books.market, Counter(dict.fromkeys(books.in_perpetuals, 0))
     for account, key in books.perpetual_costs:
@@ -64,23 +64,23 @@ def margin_pools(books: Books) -> Iterator[Pool]:
         apart = list(_deficits(books, balance).values())
         money = books.in_perpetuals.get(balance, 0) - sum(pool.money for pool in apart)
         yield from apart
-        yield Pool(*balance, money, gain - sum(pool.gain for pool in apart))
+        yield PerpetualPoolClaim(*balance, money, gain - sum(pool.gain for pool in apart))
 
 
-def forget_sound_pools(books: Books) -> None:
+def forget_sound_pools(books: ClearingBooks) -> None:
     """At the end of a day. They are warned again before the next can end with a deficit."""
     for balance, warned in list(books.general.warned.items()):
         _keep(books, balance, {key: warned[key] for key in _deficits(books, balance)})
 
 
-def _keep(books: Books, balance: tuple[int, str], warned: dict[int, WarnedPool]) -> None:
+def _keep(books: ClearingBooks, balance: tuple[int, str], warned: dict[int, WarnedPool]) -> None:
     if warned:
         books.general.warned.put(balance, warned)
     else:
         books.general.warned.drop(balance)
 
 
-def _deficits(books: Books, balance: tuple[int, str]) -> dict[int, Pool]:
+def _deficits(books: ClearingBooks, balance: tuple[int, str]) -> dict[int, PerpetualPoolClaim]:
     """Without the pools to or from which a trade may have moved margin since their warning."""
     found = {}
     warned = books.general.warned.get(balance, {})
@@ -88,10 +88,10 @@ def _deficits(books: Books, balance: tuple[int, str]) -> dict[int, Pool]:
     apart = {key: held[key] for key in held if (balance[0], abs(key)) in books.general.isolated}
     for key, pool in warned.items():
         if key and _is_rest_of(held.get(key, (0, 0)), pool.isolated[key]):
-            found[key] = Pool(*balance, pool.money, _gain(books, key, held[key]))
+            found[key] = PerpetualPoolClaim(*balance, pool.money, _gain(books, key, held[key]))
         elif not key and apart == pool.isolated:
             gain = sum(_gain(books, x, held[x]) for x in held if x not in apart)
-            found[key] = Pool(*balance, pool.money, gain)
+            found[key] = PerpetualPoolClaim(*balance, pool.money, gain)
     return {key: pool for key, pool in found.items() if pool.money + pool.gain < 0}
 
 
@@ -102,7 +102,7 @@ def _is_rest_of(now: Position, then: Position) -> bool:
     return is_smaller and abs(cost * former_qty - former_cost * qty) <= former_qty**2
 
 
-def _positions(books: Books, account: int, currency: str) -> dict[int, Position]:
+def _positions(books: ClearingBooks, account: int, currency: str) -> dict[int, Position]:
     market = books.market
     held = (market.security(unit) for (_, unit), qty in books.totals([account]).items() if qty)
     keys = (one.instrument_id for one in held if one and one.currency == currency)
@@ -121,15 +121,15 @@ def _slot(key: int, side: int) -> int:
     return -key if side == PositionSide.SHORT else key
 
 
-def _positions_in(books: Books, account: int, key: int) -> dict[int, Position]:
+def _positions_in(books: ClearingBooks, account: int, key: int) -> dict[int, Position]:
     sides = books.sides_of(account, key) or {0: _position(books, account, key)}
     return {_slot(key, side): held for side, held in sides.items()}
 
 
-def _position(books: Books, account: int, key: int) -> Position:
+def _position(books: ClearingBooks, account: int, key: int) -> Position:
     return books.total(account, f"#{key}"), books.perpetual_costs.get((account, key), 0)
 
 
-def _gain(books: Books, key: int, position: Position) -> int:
+def _gain(books: ClearingBooks, key: int, position: Position) -> int:
     qty, cost = position
     return qty * books.market.unit_value(books.market.instruments[abs(key)]) - cost

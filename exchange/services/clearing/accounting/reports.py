@@ -10,27 +10,27 @@ import sqlalchemy as sa
 
 from exchange.api.v1 import accounting_service_pb2 as pb
 from exchange.errors import invalid
-from exchange.ledger.claims import Pool
+from exchange.ledger.claims import PerpetualPoolClaim
 from exchange.rpc.translate.page_token import encode_page_token
 from exchange.services.clearing import fields
 from exchange.services.clearing.accounting import closing
-from exchange.services.clearing.accounting.solvency import Custody
+from exchange.services.clearing.accounting.solvency import CustodyHoldings
 from exchange.services.clearing.amounts import text
-from exchange.services.clearing.books import chart
-from exchange.services.clearing.books.general_ledger import VALUATION, Line
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books import chart_of_accounts
+from exchange.services.clearing.books.general_ledger import VALUATION, JournalLine
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.tables import CLOSINGS, LEDGER
 from exchange.services.clearing.calendars import add_days
 
 
-def day_of(books: Books, value: str, field: str) -> str:
+def day_of(books: ClearingBooks, value: str, field: str) -> str:
     """A business date; "" is today."""
     if value.strip().lower() == "yesterday":
         return add_days(books.head.date, -1)
     return fields.day(value, field, books.head.date) or books.head.date
 
 
-def house_accounts(books: Books, request: pb.ListHouseAccountsRequest) -> Any:
+def house_accounts(books: ClearingBooks, request: pb.ListHouseAccountsRequest) -> Any:
     """The balances that need no valuation."""
     past = _past(books, day_of(books, request.date, "date"))
     found = _by_asset(past.balances if past else books.general.balances, request.asset)
@@ -41,16 +41,20 @@ def house_accounts(books: Books, request: pb.ListHouseAccountsRequest) -> Any:
         for name, amount in lost.items()
     )
     return pb.ListHouseAccountsResponse(
-        balances=(x for x in rows if not chart.is_valued(x.name) and x.name != chart.VARIATION),
+        balances=(
+            x
+            for x in rows
+            if not chart_of_accounts.is_valued(x.name) and x.name != chart_of_accounts.VARIATION
+        ),
         losses=losses,
     )
 
 
 def balance_sheet(
-    books: Books,
+    books: ClearingBooks,
     request: pb.GetBalanceSheetRequest,
-    pools: Iterable[Pool] | None = None,
-    custody: Custody | None = None,
+    pools: Iterable[PerpetualPoolClaim] | None = None,
+    custody: CustodyHoldings | None = None,
 ) -> pb.GetBalanceSheetResponse:
     """Each asset's sheet. `pools` are the engines', if the books' own do not suffice."""
     day = day_of(books, request.date, "date")
@@ -67,24 +71,28 @@ def balance_sheet(
     for asset in sorted({*held, *income}):
         totals = Counter[str]()
         for name, credit in held[asset].items():
-            totals[chart.section(name)] += chart.shown(name, credit)
+            totals[chart_of_accounts.section(name)] += chart_of_accounts.shown(name, credit)
         sheet = answer.sheets.add(
             asset=asset,
             lines=_rows(asset, held[asset]),
-            assets=text(totals[chart.ASSETS]),
-            liabilities=text(totals[chart.LIABILITIES]),
-            equity=text(totals[chart.EQUITY]),
-            customers=text(held[asset][chart.CUSTOMERS] + held[asset][chart.UNPAID]),
+            assets=text(totals[chart_of_accounts.ASSETS]),
+            liabilities=text(totals[chart_of_accounts.LIABILITIES]),
+            equity=text(totals[chart_of_accounts.EQUITY]),
+            customers=text(
+                held[asset][chart_of_accounts.CUSTOMERS] + held[asset][chart_of_accounts.UNPAID]
+            ),
             income=_rows(asset, income[asset]),
             net_income=text(income[asset].total()),
         )
         if custody and not answer.closed:
             sheet.shortfall = text(custody.missing(books, asset))
-            sheet.spare = text(custody.spare(books, asset, totals[chart.EQUITY]))
+            sheet.spare = text(custody.spare(books, asset, totals[chart_of_accounts.EQUITY]))
     return answer
 
 
-def journal(books: Books, request: pb.ListJournalLinesRequest, after: int, size: int) -> Any:
+def journal(
+    books: ClearingBooks, request: pb.ListJournalLinesRequest, after: int, size: int
+) -> Any:
     """A page of the journal. The last one ends with what today would close with."""
     start = request.start_date and day_of(books, request.start_date, "start_date")
     end, asset = day_of(books, request.end_date, "end_date"), request.asset.strip().upper()
@@ -101,7 +109,7 @@ def journal(books: Books, request: pb.ListJournalLinesRequest, after: int, size:
         columns.id > sa.literal(min(after, books.general.head.last_line), sa.BigInteger),
         columns.asset == asset if asset else sa.true(),
     )
-    lines = list(map(Line._make, db.execute(query.order_by(columns.id).limit(size))))
+    lines = list(map(JournalLine._make, db.execute(query.order_by(columns.id).limit(size))))
     token = encode_page_token(lines[-1].id) if len(lines) == size else ""
     if not token and start <= books.head.date <= end:
         totals = Counter(books.general.today)
@@ -110,7 +118,7 @@ def journal(books: Books, request: pb.ListJournalLinesRequest, after: int, size:
     return pb.ListJournalLinesResponse(lines=map(_line, lines), next_page_token=token)
 
 
-def _past(books: Books, day: str) -> closing.Closing | None:
+def _past(books: ClearingBooks, day: str) -> closing.ClosingBalances | None:
     """None for today. Raises ClientFault for a day without a closing."""
     found = closing.at_end_of(books, day)
     if found is None and day != books.head.date:
@@ -119,7 +127,7 @@ def _past(books: Books, day: str) -> closing.Closing | None:
     return found
 
 
-def _first_day(books: Books) -> str:
+def _first_day(books: ClearingBooks) -> str:
     return books.history.db.scalar(sa.select(sa.func.min(CLOSINGS.c.date))) or books.head.date
 
 
@@ -136,14 +144,14 @@ def _rows(asset: str, amounts: Mapping[str, int]) -> list[pb.HouseBalance]:
         pb.HouseBalance(
             name=name,
             asset=asset,
-            section=chart.section(name),
-            amount=text(chart.shown(name, amounts[name])),
+            section=chart_of_accounts.section(name),
+            amount=text(chart_of_accounts.shown(name, amounts[name])),
         )
-        for name in sorted(amounts, key=chart.place)
+        for name in sorted(amounts, key=chart_of_accounts.place)
     ]
 
 
-def _line(line: Line) -> pb.JournalLine:
+def _line(line: JournalLine) -> pb.JournalLine:
     credit = int(line.credit)
     return pb.JournalLine(
         date=line.date,

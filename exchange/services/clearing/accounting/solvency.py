@@ -11,13 +11,13 @@ from exchange.model.store.namespaces import ASSETS, SHORTFALLS
 from exchange.model.venue.findings import some_of
 from exchange.services.clearing.accounting import closing
 from exchange.services.clearing.amounts import text
-from exchange.services.clearing.books import chart
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books import chart_of_accounts
+from exchange.services.clearing.books.open_state import ClearingBooks
 
 SANDBOX = "sandbox"
 
 
-class Custody(NamedTuple):
+class CustodyHoldings(NamedTuple):
     """What custodians hold, by the funding service's records, for the solvency check.
 
     It has the real assets, and the shortfalls by custody account and asset.
@@ -26,7 +26,7 @@ class Custody(NamedTuple):
     real: set[str]
     shortfalls: list[tuple[str, str, Shortfall]]
 
-    def missing(self, books: Books, asset: str) -> int:
+    def missing(self, books: ClearingBooks, asset: str) -> int:
         """What reconciliation has found missing, and staff have not booked as lost."""
         largest = Counter[str]()  # a statement and the custodian itself may show the same
         for name, unit, one in self.shortfalls:
@@ -35,9 +35,13 @@ class Custody(NamedTuple):
                 largest[name] = max(largest[name], left)
         return largest.total()
 
-    def spare(self, books: Books, asset: str, equity: int) -> int:
+    def spare(self, books: ClearingBooks, asset: str, equity: int) -> int:
         """The part of some equity that a real custodian holds."""
-        unheld = (chart.UNASSIGNED, chart.CUSTODY + SANDBOX) if asset in self.real else ()
+        unheld = (
+            (chart_of_accounts.UNASSIGNED, chart_of_accounts.CUSTODY + SANDBOX)
+            if asset in self.real
+            else ()
+        )
         equity += min(sum(books.general.balances.get((name, asset), 0) for name in unheld), 0)
         return equity - self.missing(books, asset)
 
@@ -50,22 +54,25 @@ def real_assets(records: Records) -> set[str]:
     return {key for key, terms in found.items() if terms is None or terms.custodian != SANDBOX}
 
 
-def read_custody(records: Records, only: str) -> Custody:
+def read_custody(records: Records, only: str) -> CustodyHoldings:
     """For one asset, or for all with "". Raises UnreadableRecord."""
     found = []
     for key, _ in records.items(SHORTFALLS):
         asset, _, custodian = key.rpartition("/")[0].partition("/")
-        if only in {"", asset} and (name := chart.CUSTODY + custodian) != chart.UNASSIGNED:
+        if (
+            only in {"", asset}
+            and (name := chart_of_accounts.CUSTODY + custodian) != chart_of_accounts.UNASSIGNED
+        ):
             found.append((name, asset, records.decoded(SHORTFALLS, key, Shortfall) or Shortfall()))
-    return Custody(real_assets(records), found)
+    return CustodyHoldings(real_assets(records), found)
 
 
-def insolvency(assets: set[str], books: Books) -> str:
+def insolvency(assets: set[str], books: ClearingBooks) -> str:
     """The alarm for negative equity in one of some assets, or ""."""
     equity = Counter[str]()
     if assets and books.general.head.is_open:
         for (name, asset), credit in closing.now(books).balances.items():
-            if asset in assets and chart.section(name) == chart.EQUITY:
+            if asset in assets and chart_of_accounts.section(name) == chart_of_accounts.EQUITY:
                 equity[asset] += credit
     if not (lacking := [f"{text(amount)} {asset}" for asset, amount in (-equity).items()]):
         return ""

@@ -16,8 +16,14 @@ from exchange.services.clearing.accounts.restatement import replace_trade
 from exchange.services.clearing.accounts.valuation import valuations
 from exchange.services.clearing.amounts import BP, ONE, unit_of
 from exchange.services.clearing.books import shard_cash
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import EngineAccrual, House, Leg, OrderFills, TradeRow
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import (
+    EngineAccrual,
+    HouseAccount,
+    Leg,
+    OrderFills,
+    TradeRow,
+)
 from exchange.services.clearing.calendars import add_days
 from exchange.services.clearing.rules import Commission
 
@@ -32,7 +38,7 @@ _BUY, _SELL = "buy_commission", "sell_commission"
 
 
 def with_commissions(
-    books: Books, trade: TradeRow, orders: tuple[int, int], former: TradeRow | None = None
+    books: ClearingBooks, trade: TradeRow, orders: tuple[int, int], former: TradeRow | None = None
 ) -> TradeRow:
     """A new or corrected trade with what its client accounts owe their brokers.
 
@@ -59,7 +65,7 @@ def with_commissions(
     return trade._replace(buy_commission=owed[_BUY], sell_commission=owed[_SELL])
 
 
-def orders_of(books: Books, trades: Sequence[TradeRow]) -> dict[int, tuple[int, int]]:
+def orders_of(books: ClearingBooks, trades: Sequence[TradeRow]) -> dict[int, tuple[int, int]]:
     """The buy and the sell order of each trade, where they bear a commission per order; else 0."""
     wanted = {trade.id for trade in trades}
     orders = defaultdict(list)
@@ -72,7 +78,7 @@ def orders_of(books: Books, trades: Sequence[TradeRow]) -> dict[int, tuple[int, 
     }
 
 
-def withdraw_fill(books: Books, trade: TradeRow, orders: tuple[int, int]) -> None:
+def withdraw_fill(books: ClearingBooks, trade: TradeRow, orders: tuple[int, int]) -> None:
     """Take a trade that is busted or corrected out of its orders' commissions."""
     for field, account, order in _sides(trade, orders):
         fills = books.order_fills.get(key := (trade.date, account, trade.instrument, order))
@@ -82,7 +88,7 @@ def withdraw_fill(books: Books, trade: TradeRow, orders: tuple[int, int]) -> Non
             fills.commission -= getattr(trade, field)
 
 
-def recharge(books: Books, busted: TradeRow, orders: tuple[int, int]) -> Iterator[TradeRow]:
+def recharge(books: ClearingBooks, busted: TradeRow, orders: tuple[int, int]) -> Iterator[TradeRow]:
     """Move the minimum that a busted trade bore to the order's last one, and yield that."""
     for field, account, order in _sides(busted, orders):
         terms = _terms(books, account)
@@ -99,13 +105,13 @@ def recharge(books: Books, busted: TradeRow, orders: tuple[int, int]) -> Iterato
             yield new
 
 
-def forget_fills(books: Books) -> None:
+def forget_fills(books: ClearingBooks) -> None:
     """Drop the orders of the days that are too long ago."""
     oldest = _oldest_fills(books)
     books.order_fills.drop(*(key for key in books.order_fills if key[0] < oldest))
 
 
-def _oldest_fills(books: Books) -> str:
+def _oldest_fills(books: ClearingBooks) -> str:
     return add_days(books.head.date, -FILLS_DAYS)
 
 
@@ -113,17 +119,17 @@ def _sides(trade: TradeRow, orders: tuple[int, int]) -> Iterator[tuple[str, int,
     return zip((_BUY, _SELL), (trade.buyer, trade.seller), orders, strict=True)
 
 
-def _terms(books: Books, account: int) -> Commission | None:
+def _terms(books: ClearingBooks, account: int) -> Commission | None:
     member = books.market.members[books.market.accounts[account].member_id]
     return None if account == _broker(books, account) else books.rules.commissions.get(member)
 
 
-def _commission(books: Books, trade: TradeRow, terms: Commission, value: int) -> int:
+def _commission(books: ClearingBooks, trade: TradeRow, terms: Commission, value: int) -> int:
     amount = max(value * Fraction(terms.bp) * BP, Fraction(terms.minimum) * ONE)
     return books.rounded(books.market.instruments[trade.instrument].currency, amount)
 
 
-def count_trade(books: Books, trade: TradeRow, sign: int) -> None:
+def count_trade(books: ClearingBooks, trade: TradeRow, sign: int) -> None:
     """Accrue (1) or reverse (-1) a trade's commissions and volume."""
     market = books.market
     instrument = market.instruments[trade.instrument]
@@ -143,14 +149,14 @@ def count_trade(books: Books, trade: TradeRow, sign: int) -> None:
             books.volumes.add((member, books.head.date), sign * volume)
 
 
-def collect_commissions(books: Books) -> None:
+def collect_commissions(books: ClearingBooks) -> None:
     """Move accrued commissions to their brokers, as far as the accounts can pay."""
     owing = _owing(books)
     _pay_brokers(books, owing, _deficits(books, chain.from_iterable(owing.values())))
     _release_accruals(books)
 
 
-def collect_for_defaulter(books: Books, member: int) -> None:
+def collect_for_defaulter(books: ClearingBooks, member: int) -> None:
     """Collect a member's commissions for the last time.
 
     It answers for its accounts' deficits, so margin accounts pay in full. What a cash account
@@ -163,7 +169,7 @@ def collect_for_defaulter(books: Books, member: int) -> None:
     _release_accruals(books)
 
 
-def _pay_brokers(books: Books, owing: dict[str, list[int]], deficits: Deficits) -> None:
+def _pay_brokers(books: ClearingBooks, owing: dict[str, list[int]], deficits: Deficits) -> None:
     for currency, accounts in owing.items():
         means = {account: _means(books, account, currency) for account in accounts}
         owed = {x: _take(books, x, currency, means[x], deficits) for x in accounts}
@@ -171,12 +177,14 @@ def _pay_brokers(books: Books, owing: dict[str, list[int]], deficits: Deficits) 
         for account, amount in owed.items():
             earned[_broker(books, account)] -= amount
         debits = [Leg(account, currency, amount) for account, amount in owed.items()]
-        _debit(books, books.book("commission", books.head.date, debits, House.TREASURY), means)
+        _debit(
+            books, books.book("commission", books.head.date, debits, HouseAccount.TREASURY), means
+        )
         payments = [Leg(account, currency, amount) for account, amount in earned.items()]
-        books.post("brokerage", books.head.date, payments, House.TREASURY)
+        books.post("brokerage", books.head.date, payments, HouseAccount.TREASURY)
 
 
-def _owing(books: Books, only: Collection[int] | None = None) -> dict[str, list[int]]:
+def _owing(books: ClearingBooks, only: Collection[int] | None = None) -> dict[str, list[int]]:
     """The accounts that have accrued commissions, by currency."""
     found: defaultdict[str, list[int]] = defaultdict(list)
     for _, account, currency in sorted(key for key in books.accruals if key[0] == "commission"):
@@ -185,7 +193,7 @@ def _owing(books: Books, only: Collection[int] | None = None) -> dict[str, list[
     return found
 
 
-def _deficits(books: Books, accounts: Iterable[int]) -> Deficits:
+def _deficits(books: ClearingBooks, accounts: Iterable[int]) -> Deficits:
     """The negative equity of those that are margin accounts, after all that they owe."""
     types = books.market.account_types
     on_margin = {account for account in accounts if types.get(account) == AccountType.MARGIN}
@@ -198,7 +206,7 @@ def _deficits(books: Books, accounts: Iterable[int]) -> Deficits:
 
 
 def _take(
-    books: Books, account: int, currency: str, means: dict[int, int], deficits: Deficits
+    books: ClearingBooks, account: int, currency: str, means: dict[int, int], deficits: Deficits
 ) -> int:
     """What an account cannot pay stays accrued, so the venue advances nothing to its broker."""
     key = "commission", account, currency
@@ -213,7 +221,7 @@ def _take(
     return amount
 
 
-def _means(books: Books, account: int, currency: str) -> dict[int, int]:
+def _means(books: ClearingBooks, account: int, currency: str) -> dict[int, int]:
     """The most that each shard can debit from an account; empty if it may borrow."""
     is_cash = books.market.account_types.get(account) == AccountType.CASH
     if not is_cash or not books.has_rules_12():
@@ -226,7 +234,7 @@ def _means(books: Books, account: int, currency: str) -> dict[int, int]:
     return found
 
 
-def follow_accrual(books: Books, shard: int, event: ObligationChanged) -> None:
+def follow_accrual(books: ClearingBooks, shard: int, event: ObligationChanged) -> None:
     """Note what an engine has set aside for commissions (R20.7)."""
     if event.name != ACCRUED or not books.has_rules_12(shard):
         return
@@ -240,7 +248,7 @@ def follow_accrual(books: Books, shard: int, event: ObligationChanged) -> None:
         books.engine_accruals.drop(key)
 
 
-def _debit(books: Books, legs: list[Leg], means: dict[int, dict[int, int]]) -> None:
+def _debit(books: ClearingBooks, legs: list[Leg], means: dict[int, dict[int, int]]) -> None:
     """Take each commission from the shards that have set it aside, and the rest from home."""
     reason = f"commission {books.head.date}"
     for shard in sorted(books.shards.values(), reverse=True) or [0]:
@@ -257,7 +265,7 @@ def _debit(books: Books, legs: list[Leg], means: dict[int, dict[int, int]]) -> N
     books.transfer(reason, legs)
 
 
-def _collect(books: Books, key: tuple[int, int, str], most: int) -> int:
+def _collect(books: ClearingBooks, key: tuple[int, int, str], most: int) -> int:
     """Count up to an amount of an engine's accrual as collected, and return how much."""
     accrual = books.engine_accruals.get(key, EngineAccrual())
     if part := min(most, accrual.uncollected):
@@ -265,7 +273,7 @@ def _collect(books: Books, key: tuple[int, int, str], most: int) -> int:
     return part
 
 
-def _release_accruals(books: Books) -> None:
+def _release_accruals(books: ClearingBooks) -> None:
     """End what the engines have set aside beyond the commissions that are still owed."""
     found = defaultdict(list)
     kept: Counter[tuple[int, str]] = Counter()
@@ -281,7 +289,7 @@ def _release_accruals(books: Books) -> None:
             books.command("release_commissions", "commissions are paid", **terms)
 
 
-def review_tiers(books: Books) -> None:
+def review_tiers(books: ClearingBooks) -> None:
     """Give each member the tier of its rolling volume, and that tier's rebate on today's."""
     rules, today = books.rules, books.head.date
     too_old = add_days(today, -VOLUME_DAYS)
@@ -300,8 +308,8 @@ def review_tiers(books: Books) -> None:
         if best:
             rebate = books.volumes.get((member, today), 0) * Fraction(best.rebate_bp) * BP
             rebates[books.market.accounts_of[member][0]] = rebate
-    books.pay("rebate", today, rules.tier_currency, rebates, House.TREASURY)
+    books.pay("rebate", today, rules.tier_currency, rebates, HouseAccount.TREASURY)
 
 
-def _broker(books: Books, account: int) -> int:
+def _broker(books: ClearingBooks, account: int) -> int:
     return books.market.accounts_of[books.market.accounts[account].member_id][0]

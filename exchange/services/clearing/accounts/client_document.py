@@ -10,8 +10,8 @@ from zoneinfo import ZoneInfo
 
 from exchange.api.v1.party_service_pb2 import Party
 from exchange.feeds.refdata.brand import Brand
-from exchange.services.clearing.accounts.pdf import Cell, Document, Section
-from exchange.services.clearing.accounts.report import Report
+from exchange.services.clearing.accounts.pdf import Cell, PdfDocument, PdfTable
+from exchange.services.clearing.accounts.report import AccountReport
 from exchange.services.clearing.accounts.statements import Rows
 from exchange.services.clearing.books import views
 
@@ -100,14 +100,14 @@ def issuer_of(venue: Party, brand: Brand) -> Party:
     return Party(party=venue.party, name=name, address=lines, lei=venue.lei)
 
 
-def compose(report: Report, sections: Mapping[str, Rows], head: Letterhead) -> Document:
+def compose(report: AccountReport, sections: Mapping[str, Rows], head: Letterhead) -> PdfDocument:
     """Confirmations if there are only trades, else a statement."""
     member, account = views.owner(report.market, report.account).values()
     subject = (
         f"Member {member}, account {account}. From {report.start or 'opening'} to {report.end}."
     )
     name = head.brand.name
-    trades = Section("Trades", [_trade(row, report.zone, name) for row in sections["Trades"]])
+    trades = PdfTable("Trades", [_trade(row, report.zone, name) for row in sections["Trades"]])
     if not any(row["accrued_interest"] for row in sections["Trades"]):
         trades = trades._replace(rows=[_without(row, "Accrued interest") for row in trades.rows])
     title, tables = "Trade confirmations", [trades]
@@ -130,17 +130,17 @@ def compose(report: Report, sections: Mapping[str, Rows], head: Letterhead) -> D
             notes.append("A perpetual has the mark as its price, and unrealised P&L as its value.")
         subject += f" Reporting currency {report.currency}." if report.currency else ""
         tables = [
-            Section("Summary", _titled(sections["Summary"], _SUMMARY)),
+            PdfTable("Summary", _titled(sections["Summary"], _SUMMARY)),
             _holdings(sections),
             trades,
-            Section("Other activity", _titled(sections["Other activity"], _ACTIVITY)),
-            Section("Closed lots", _titled(sections["Closed lots"], _LOTS)),
+            PdfTable("Other activity", _titled(sections["Other activity"], _ACTIVITY)),
+            PdfTable("Closed lots", _titled(sections["Closed lots"], _LOTS)),
         ]
         if sides := sections.get("Position sides"):
-            tables.insert(2, Section("Position sides", _titled(sides, _SIDES)))
+            tables.insert(2, PdfTable("Position sides", _titled(sides, _SIDES)))
             notes.append("Holdings count a long and a short in one perpetual as their sum.")
         if fees := sections.get("Payment fees"):
-            tables.append(Section("Payment fees", _titled(fees, _ACTIVITY)))
+            tables.append(PdfTable("Payment fees", _titled(fees, _ACTIVITY)))
             notes.append("Deposits and withdrawals are shown with their fees already charged.")
     addresses = [["Account holder", *_address(head.holder)]]
     if head.broker.party != head.holder.party:
@@ -151,7 +151,7 @@ def compose(report: Report, sections: Mapping[str, Rows], head: Letterhead) -> D
         notes.append(f"Write to {head.brand.support_email} if anything here is wrong.")
     title = f"{name}: {title}" if name else title
     author = head.issuer.name or "Lockstep"
-    return Document(title, subject, author, addresses, tables, notes + head.note.splitlines())
+    return PdfDocument(title, subject, author, addresses, tables, notes + head.note.splitlines())
 
 
 def legal_name(party: Party) -> str:
@@ -186,7 +186,7 @@ def _trade(row: dict[str, Any], zone: str, venue_name: str) -> dict[str, Cell]:
     }
 
 
-def _holdings(sections: Mapping[str, Rows]) -> Section:
+def _holdings(sections: Mapping[str, Rows]) -> PdfTable:
     """Balances and accruals, which add up to the closing value."""
     rows, totals = list(sections["Balances"]), list[dict[str, str | Decimal]]()
     for result in sections["Summary"]:
@@ -194,4 +194,4 @@ def _holdings(sections: Mapping[str, Rows]) -> Section:
         if result["accruals"]:
             rows.append({**total, "asset": "Accruals", "value": result["accruals"]})
         totals.append(total)
-    return Section("Holdings", _titled(rows, _HOLDINGS), _titled(totals, _HOLDINGS))
+    return PdfTable("Holdings", _titled(rows, _HOLDINGS), _titled(totals, _HOLDINGS))

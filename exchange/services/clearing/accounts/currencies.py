@@ -10,13 +10,13 @@ from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import invalid
 from exchange.model.market.instrument import Instrument
 from exchange.services.clearing.amounts import unit_of
-from exchange.services.clearing.books.ledger import Books, Plan
-from exchange.services.clearing.books.records import Valuation
+from exchange.services.clearing.books.open_state import ClearingBooks, Plan
+from exchange.services.clearing.books.records import DailyValuation
 
 Prices = Mapping[str, tuple[int, int]]
 
 
-def set_reporting_currency(books: Books, request: pb.SetReportingCurrencyRequest) -> Plan:
+def set_reporting_currency(books: ClearingBooks, request: pb.SetReportingCurrencyRequest) -> Plan:
     """Check an account's choice."""
     market, currency = books.market, request.currency.strip().upper()
     account = market.account(request.member, request.account)
@@ -34,7 +34,7 @@ def set_reporting_currency(books: Books, request: pb.SetReportingCurrencyRequest
     return apply
 
 
-def before_listing(books: Books, new: Instrument) -> None:
+def before_listing(books: ClearingBooks, new: Instrument) -> None:
     """Keep a currency in which amounts are booked from becoming a coin by its first pair."""
     market, base = books.market, new.base_asset
     if not base or base in market.pairs:
@@ -47,7 +47,7 @@ def before_listing(books: Books, new: Instrument) -> None:
         market.money.put(base, 1)
 
 
-class Rates:
+class ExchangeRates:
     """Exchange rates at the end of each day, along the shortest chain of pairs."""
 
     def __init__(self, prices_on: Callable[[str], Prices]) -> None:
@@ -63,7 +63,7 @@ class Rates:
         rate = self._known[day, target].get(currency)
         return None if rate is None else round(amount * rate)
 
-    def valuations(self, rows: Iterable[Valuation], target: str) -> list[Valuation]:
+    def valuations(self, rows: Iterable[DailyValuation], target: str) -> list[DailyValuation]:
         """One account's rows in `target`, where there is a rate.
 
         On the day of a currency's first rate, what it held counts as moved out of it.
@@ -82,7 +82,7 @@ class Rates:
                 shown = target
                 amounts[:] = [self.convert(one, currency, target, day) or 0 for one in amounts]
             sums[day, shown] = [a + b for a, b in zip(sums[day, shown], amounts, strict=True)]
-        return [Valuation(account, *key, *amounts) for key, amounts in sorted(sums.items())]
+        return [DailyValuation(account, *key, *amounts) for key, amounts in sorted(sums.items())]
 
 
 def _rates_into(target: str, prices: Prices) -> dict[str, Fraction]:

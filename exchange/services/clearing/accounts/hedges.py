@@ -11,11 +11,11 @@ from typing import NamedTuple
 
 from exchange.model.enums import PositionSide, Side
 from exchange.model.orders.position_side import position_side_of, side_holding
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import TradeRow, Valuation
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import DailyValuation, TradeRow
 
 
-class HeldSide(NamedTuple):
+class HedgeSide(NamedTuple):
     """The long or the short position of an account in hedge mode. `qty` and `cost` are signed."""
 
     unit: str
@@ -28,17 +28,17 @@ def _names(key: int, side: int) -> tuple[str, str]:
     return f"qty {side:d} #{key}", f"cost {side:d} #{key}"
 
 
-def as_valuations(books: Books, only: int = 0) -> list[Valuation]:
+def as_valuations(books: ClearingBooks, only: int = 0) -> list[DailyValuation]:
     """The open sides of one account or all, now."""
     return [
-        Valuation(account, books.head.date, name, amount, 0, 0)
+        DailyValuation(account, books.head.date, name, amount, 0, 0)
         for (account, key, side), held in sorted(books.position_sides.items())
         if only in {0, account}
         for name, amount in zip(_names(key, side), held, strict=True)
     ]
 
 
-def held_sides(day: Iterable[Valuation]) -> Iterator[HeldSide]:
+def held_sides(day: Iterable[DailyValuation]) -> Iterator[HedgeSide]:
     """The sides among an account's valuations of one day.
 
     As in the engine, what a bust has taken from a side beyond its size counts for the other.
@@ -51,10 +51,10 @@ def held_sides(day: Iterable[Valuation]) -> Iterator[HeldSide]:
             qty[unit, side_holding(amount)] += amount
             cost[unit, side_holding(amount)] += stored["cost", side, unit]
     for unit, held in sorted(qty):
-        yield HeldSide(unit, PositionSide(held), qty[unit, held], cost[unit, held])
+        yield HedgeSide(unit, PositionSide(held), qty[unit, held], cost[unit, held])
 
 
-def restate(books: Books, trade: TradeRow, direction: int) -> None:
+def restate(books: ClearingBooks, trade: TradeRow, direction: int) -> None:
     """Add (1) a trade to the sides stored since its day, or take it out of them (-1)."""
     stored_names = {name for side in PositionSide for name in _names(trade.instrument, side)}
     for account, side, flags, sign in (

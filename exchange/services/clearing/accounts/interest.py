@@ -13,16 +13,16 @@ from exchange.model.enums import AssetClass
 from exchange.services.clearing.amounts import BP
 from exchange.services.clearing.assets import amounts_owed
 from exchange.services.clearing.books import shard_cash
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.ported import current
-from exchange.services.clearing.books.records import House, InterestDay, Leg
+from exchange.services.clearing.books.records import HouseAccount, InterestDay, Leg
 from exchange.services.clearing.calendars import add_days
 from exchange.services.clearing.rules import Interest
 
 _NAME_PREFIX = "interest on "
 
 
-def accrue(books: Books) -> None:
+def accrue(books: ClearingBooks) -> None:
     """Accrue the day that ends."""
     is_month_end = add_days(books.head.date, 1).endswith("-01")
     causes = _open_causes(books)
@@ -51,7 +51,7 @@ def _daily(terms: Interest, balance: int) -> int:
     return round(balance * rate)
 
 
-def _add(books: Books, where: tuple[int, int, str], amount: int, *, charge: int) -> None:
+def _add(books: ClearingBooks, where: tuple[int, int, str], amount: int, *, charge: int) -> None:
     """Accrue an amount, of which `charge` is interest on a loan."""
     shard, account, unit = where
     books.accruals.add(("interest", account, unit), amount)
@@ -59,7 +59,7 @@ def _add(books: Books, where: tuple[int, int, str], amount: int, *, charge: int)
         books.shard_interest.add(where, charge)
 
 
-def _paying_shard(books: Books, account: int, unit: str) -> int:
+def _paying_shard(books: ClearingBooks, account: int, unit: str) -> int:
     """The shard that has the loan; or if that is being repaid, the one with the most cash."""
     if not books.settles_by_shard:
         return 0
@@ -69,7 +69,7 @@ def _paying_shard(books: Books, account: int, unit: str) -> int:
     return choose(shards, key=cash.__getitem__)
 
 
-def _by_shard(books: Books) -> dict[tuple[int, str], dict[int, int]]:
+def _by_shard(books: ClearingBooks) -> dict[tuple[int, str], dict[int, int]]:
     """The accrued amounts by shard and currency. Home has what is not owed elsewhere."""
     found: defaultdict[tuple[int, str], dict[int, int]] = defaultdict(dict)
     for (kind, account, currency), amount in sorted(books.accruals.items()):
@@ -81,16 +81,18 @@ def _by_shard(books: Books) -> dict[tuple[int, str], dict[int, int]]:
     return found
 
 
-def _post(books: Books) -> None:
+def _post(books: ClearingBooks) -> None:
     label = "interest", books.head.date[:7]
     for (shard, currency), amounts in _by_shard(books).items():
         name = _owed_name(shard, currency)
-        amounts_owed.pay(books, name, label, currency, amounts, payer=House.TREASURY, shard=shard)
+        amounts_owed.pay(
+            books, name, label, currency, amounts, payer=HouseAccount.TREASURY, shard=shard
+        )
     books.accruals.drop(*(key for key in books.accruals if key[0] == "interest"))
     books.shard_interest.drop(*books.shard_interest)
 
 
-def hand_over(books: Books, moves: Mapping[int, int]) -> None:
+def hand_over(books: ClearingBooks, moves: Mapping[int, int]) -> None:
     """What has accrued follows ported customers to their new accounts."""
     for kind, old, unit in [x for x in books.accruals if x[0] == "interest" and x[1] in moves]:
         books.accruals.add((kind, moves[old], unit), books.accruals[kind, old, unit])
@@ -104,7 +106,7 @@ def hand_over(books: Books, moves: Mapping[int, int]) -> None:
     declare(books)
 
 
-def declare(books: Books) -> None:
+def declare(books: ClearingBooks) -> None:
     """Interest on loans is payable as it accrues. Interest on cash counts once it is paid."""
     if not books.has_rules_12():
         return
@@ -125,7 +127,7 @@ def is_owed_name(name: str) -> bool:
     return name.startswith(_NAME_PREFIX)
 
 
-def _open_causes(books: Books) -> dict[int, list[str]]:
+def _open_causes(books: ClearingBooks) -> dict[int, list[str]]:
     """By account: the futures and withdrawals that may yet pay it something as of today."""
     found: defaultdict[int, list[str]] = defaultdict(list)
     if not books.has_rules_12() or not books.rules.interest:
@@ -147,14 +149,14 @@ def future_cause(key: int) -> str:
     return f"#{key}"
 
 
-def _keep(books: Books, account: int, unit: str, today: InterestDay) -> None:
+def _keep(books: ClearingBooks, account: int, unit: str, today: InterestDay) -> None:
     """Keep the days back to the first one that an open cause can still change."""
     days = [*books.interest_days.get((account, unit), ()), today]
     first = next(n for n, day in enumerate(days) if set(day.causes) & set(today.causes))
     books.interest_days.put((account, unit), days[first:])
 
 
-def awaits_future(books: Books) -> bool:
+def awaits_future(books: ClearingBooks) -> bool:
     """Whether a future's last payment is on its way, and will change interest that has accrued."""
     due = {
         future_cause(effect.arguments["instrument"])
@@ -164,7 +166,7 @@ def awaits_future(books: Books) -> bool:
     return bool(due) and any(due & set(days[-1].causes) for days in books.interest_days.values())
 
 
-def back_value(books: Books, cause: str, payment: Leg) -> bool:
+def back_value(books: ClearingBooks, cause: str, payment: Leg) -> bool:
     """Correct the interest of the days on which a payment was due; False if there are none."""
     account, unit, amount = current(books, payment.account), payment.unit, payment.amount
     days = books.interest_days.get((account, unit), [])
@@ -188,11 +190,11 @@ def back_value(books: Books, cause: str, payment: Leg) -> bool:
 
 
 def _correct_posting(
-    books: Books, day: InterestDay, account: int, unit: str, totals: tuple[int, int]
+    books: ClearingBooks, day: InterestDay, account: int, unit: str, totals: tuple[int, int]
 ) -> int:
     """Pay the difference between two exact totals of a month, and return what the account gets."""
     former, right = totals
     paid = books.rounded(unit, right) - books.rounded(unit, former)
-    legs = [Leg(account, unit, paid), Leg(House.ROUNDING, unit, right - former - paid)]
-    books.post("interest", day.date[:7], legs, House.TREASURY)
+    legs = [Leg(account, unit, paid), Leg(HouseAccount.ROUNDING, unit, right - former - paid)]
+    books.post("interest", day.date[:7], legs, HouseAccount.TREASURY)
     return paid

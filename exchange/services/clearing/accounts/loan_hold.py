@@ -12,20 +12,20 @@ from msgspec.structs import replace
 from exchange.feeds.refdata.records import read_record
 from exchange.model.store.record_store import StoredRecord
 from exchange.model.venue.editions import EDITIONS, default_of
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.rules import Rules
 
 _RULE = "hold_unsettled"
 
 
-def follow_edition(books: Books, record: StoredRecord) -> None:
+def follow_edition(books: ClearingBooks, record: StoredRecord) -> None:
     """The venue's edition was set. An unreadable one changes nothing."""
     edition = read_record(record.namespace, record.key, record.value, str)
     if edition in EDITIONS:
         books.head.holds_for_loans = bool(default_of(str(edition), "loans_hold_unsettled"))
 
 
-def follow_patch(books: Books, former: Rules, patch: str) -> str:
+def follow_patch(books: ClearingBooks, former: Rules, patch: str) -> str:
     """The rules were changed. Returns what the operator should know, or ""."""
     head, changes = books.head, msgspec.json.decode(patch)
     if _RULE in changes and (head.holds_for_loans or books.has_rules_12()):

@@ -7,12 +7,12 @@ from collections.abc import Iterable
 
 from exchange.model.event import Event
 from exchange.model.money.risk_event import CashAdjusted, PositionAdjusted
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import Leg
 from exchange.services.clearing.books.shard_events import book_id
 
 
-class Moves:
+class InternalMoves:
     """Detects the legs of a command that move holdings between one owner's accounts.
 
     The accounts of a member have one owner, except the independent ones.
@@ -20,7 +20,7 @@ class Moves:
     A customer that a default has ported owns both its accounts.
     """
 
-    def __init__(self, books: Books, shard: int, events: Iterable[Event]) -> None:
+    def __init__(self, books: ClearingBooks, shard: int, events: Iterable[Event]) -> None:
         self._books = books
         self._sources: defaultdict[tuple[int, str], list[int]] = defaultdict(list)
         self._receiving: set[tuple[int, str]] = set()

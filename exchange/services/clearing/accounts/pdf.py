@@ -23,7 +23,7 @@ Cell = str | Decimal | tuple[str, ...]
 """Text, a number, or lines of text."""
 
 
-class Section(NamedTuple):
+class PdfTable(NamedTuple):
     """A titled table in a PDF document.
 
     The keys of a row are its headings, and `totals` follow in bold.
@@ -34,7 +34,7 @@ class Section(NamedTuple):
     totals: Sequence[Mapping[str, Cell]] = ()
 
 
-class Document(NamedTuple):
+class PdfDocument(NamedTuple):
     """The content of a PDF statement or confirmation: title, addresses, tables and notes.
 
     Each address is a label, a name and further lines.
@@ -44,11 +44,11 @@ class Document(NamedTuple):
     subject: str
     author: str
     addresses: Sequence[Sequence[str]]
-    sections: Sequence[Section]
+    sections: Sequence[PdfTable]
     notes: Sequence[str]
 
 
-def render(document: Document, font: str, folders: Sequence[Path]) -> tuple[bytes, list[str]]:
+def render(document: PdfDocument, font: str, folders: Sequence[Path]) -> tuple[bytes, list[str]]:
     """The PDF, and the characters that no font has. Equal input and fonts give equal bytes."""
     data = {
         **{name: _text(getattr(document, name)) for name in ("title", "subject", "author")},
@@ -99,7 +99,7 @@ def _cell(value: Cell) -> str:
     )
 
 
-def _table(section: Section) -> dict[str, object]:
+def _table(section: PdfTable) -> dict[str, object]:
     """Widths come from the lengths of the cells, which is far cheaper than measuring them."""
     headings = list(section.rows[0]) if section.rows else []
     rows, totals = (

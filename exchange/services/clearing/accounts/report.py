@@ -10,15 +10,15 @@ from itertools import starmap
 
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.services.clearing.accounts import hedges, valuation
-from exchange.services.clearing.accounts.currencies import Rates
+from exchange.services.clearing.accounts.currencies import ExchangeRates
 from exchange.services.clearing.amounts import ONE, text, unit_of, unit_size
 from exchange.services.clearing.assets.perpetuals import PAYMENTS
 from exchange.services.clearing.books import views
-from exchange.services.clearing.books.history import History, Selection
-from exchange.services.clearing.books.ledger import FLOWS, Books
+from exchange.services.clearing.books.history import ClearingHistory, HistoryFilter
 from exchange.services.clearing.books.lot_sides import trade_side
-from exchange.services.clearing.books.lots import Lot, Lots, replay, sources
-from exchange.services.clearing.books.records import Entry, TradeRow, Valuation
+from exchange.services.clearing.books.lots import TaxLot, TaxLots, replay, sources
+from exchange.services.clearing.books.open_state import FLOWS, ClearingBooks
+from exchange.services.clearing.books.records import AccountJournalRow, DailyValuation, TradeRow
 from exchange.services.clearing.calendars import add_days
 
 _INCOME = frozenset(
@@ -37,17 +37,17 @@ _INCOME = frozenset(
 _LOT_DECIMALS = 6
 
 
-class Report:
+class AccountReport:
     """One account's tax lots, P&L, balances and activity over a period.
 
     Created on the writer thread. The slow part, reading history, then runs beside it.
     """
 
-    history: History
+    history: ClearingHistory
 
     def __init__(
         self,
-        books: Books,
+        books: ClearingBooks,
         account: int,
         start: str = "",
         end: str = "",
@@ -58,13 +58,13 @@ class Report:
         self.is_statement, self.zone = is_statement, books.rules.zone
         eve = add_days(start, -1) if start > "1970" else ""
         self._opening = (
-            Report(books, account, min(eve, today), eve) if is_statement and eve else None
+            AccountReport(books, account, min(eve, today), eve) if is_statement and eve else None
         )
         self.start, self.end = start, min(end or today, today)
         self.market = books.market.as_of(self.end)
         self.opening_market = books.market.as_of(eve)
         self.currency = books.reporting_currencies.get(account, "")
-        self._rates = Rates(
+        self._rates = ExchangeRates(
             lambda day: self._prices if day == self.end else self.history.prices(day)
         )
         self.decimals_of, self._rounded = books.decimals_of, books.rounded
@@ -80,23 +80,23 @@ class Report:
         return self._trades([self.account], start)
 
     def _trades(self, accounts: list[int], start: str = "") -> Iterator[TradeRow]:
-        rows = self.history.trades(Selection(accounts, start, self.end))
+        rows = self.history.trades(HistoryFilter(accounts, start, self.end))
         return (row for row in rows if row.number <= self._last_trade)
 
     @cached_property
-    def entries(self) -> list[Entry]:
+    def entries(self) -> list[AccountJournalRow]:
         """Its journal up to the end of the period, and lot selections made since."""
         return self._entries([self.account])
 
-    def _entries(self, accounts: list[int]) -> list[Entry]:
+    def _entries(self, accounts: list[int]) -> list[AccountJournalRow]:
         return [
             row
-            for row in self.history.entries(Selection(accounts))
+            for row in self.history.entries(HistoryFilter(accounts))
             if row.id <= self._last_entry and (row.date <= self.end or row.kind == "lot selection")
         ]
 
     @cached_property
-    def _related(self) -> tuple[list[int], list[Entry]]:
+    def _related(self) -> tuple[list[int], list[AccountJournalRow]]:
         """The accounts through which its lots have passed, and their journals."""
         accounts, entries = [self.account], list(self.entries)
         while more := sorted(sources(entries).difference(accounts)):
@@ -105,11 +105,11 @@ class Report:
         return accounts, entries
 
     @cached_property
-    def _lots(self) -> Lots:
+    def _lots(self) -> TaxLots:
         accounts, entries = self._related
         return replay(self.market, self.account, self._trades(accounts), entries)
 
-    def lots(self, *, closed: bool) -> list[Lot]:
+    def lots(self, *, closed: bool) -> list[TaxLot]:
         """The lots closed in the period, or open at its end."""
         if closed:
             return [lot for lot in self._lots.closed if lot.close_date >= self.start]
@@ -148,7 +148,7 @@ class Report:
         """An amount rounded for display."""
         return text(self._rounded(currency, amount))
 
-    def lot_view(self, lot: Lot) -> pb.TaxLot:
+    def lot_view(self, lot: TaxLot) -> pb.TaxLot:
         """A lot with its result."""
         security = lot.terms or self.market.security(lot.unit)
         qty = text(round(lot.qty))
@@ -178,18 +178,18 @@ class Report:
         shown.update(side.unit for side in self.held_sides())  # they may add up to 0
         return {unit: (opening[unit], closing[unit]) for unit in sorted(shown)}
 
-    def held_sides(self) -> list[hedges.HeldSide]:
+    def held_sides(self) -> list[hedges.HedgeSide]:
         """In hedge mode, the longs and shorts at the end of the period."""
         rows = (row for row in self._valuations.values() if row.date == self.end)
         return list(hedges.held_sides(rows))
 
     @cached_property
-    def _valuations(self) -> dict[tuple[str, str], Valuation]:
+    def _valuations(self) -> dict[tuple[str, str], DailyValuation]:
         stored = (row for row in self.history.valuations(self.account) if row.date <= self.end)
         return {(row.date, row.currency): row for row in (*stored, *self._today)}
 
     @cached_property
-    def _days(self) -> dict[tuple[str, str], Valuation]:
+    def _days(self) -> dict[tuple[str, str], DailyValuation]:
         return {k: row for k, row in self._valuations.items() if "#" not in k[1]}
 
     def open_result(self, unit: str) -> int:
@@ -264,7 +264,7 @@ class Report:
             )
         return results
 
-    def opening(self) -> Report | None:
+    def opening(self) -> AccountReport | None:
         """For a statement with a start: the report of the day before."""
         if self._opening:
             self._opening.history = self.history
@@ -282,7 +282,7 @@ class Report:
                 unit = market.traded(trade).currency
                 yield self.value(unit, sign * trade.accrued), market.rate(unit)[0], trade.date
 
-    def _result(self, lot: Lot) -> tuple[str, int, int | None]:
+    def _result(self, lot: TaxLot) -> tuple[str, int, int | None]:
         """A lot's currency, cost, and proceeds or value; None if no rate links the two."""
         end = lot.proceeds, lot.proceeds_currency
         if not lot.close_date:

@@ -9,13 +9,13 @@ from exchange.model.enums import AssetClass
 from exchange.services.clearing.accounts import hedges
 from exchange.services.clearing.amounts import unit_of, unit_size
 from exchange.services.clearing.assets.bonds import accrued_amount
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import TradeRow
 from exchange.services.clearing.books.views import sides
 from exchange.services.clearing.calendars import add_days
 
 
-def replace_trade(books: Books, old: TradeRow, new: TradeRow) -> None:
+def replace_trade(books: ClearingBooks, old: TradeRow, new: TradeRow) -> None:
     """Store a changed trade. Past balances and lots are replayed from it, so values must follow."""
     books.history.replace_trade(new)
     market, instrument = books.market, books.market.traded(old)

@@ -10,8 +10,8 @@ from exchange.model.event import Event, OrderState, Trade
 from exchange.model.money.perpetual import PositionSideChanged
 from exchange.model.money.risk_event import PositionAdjusted, TradeBusted, TradeCorrected
 from exchange.services.clearing.accounts.forced_trades import stored_flags
-from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.lot_sides import HEDGE_FLAG, SIDE_MOVE, trade_side
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import Leg
 from exchange.services.clearing.books.shard_events import book_id
 
@@ -24,7 +24,7 @@ class SideChanges:
     That also holds while the shards disagree on an account's mode.
     """
 
-    def __init__(self, books: Books, shard: int, events: Sequence[Event]) -> None:
+    def __init__(self, books: ClearingBooks, shard: int, events: Sequence[Event]) -> None:
         self._books, self._shard, self._events = books, shard, events
         keys = (self._key(x) for x in events if isinstance(x, PositionSideChanged))
         self._hedged = {key: books.sides_of(*key) for key in keys}  # before the command

@@ -16,12 +16,12 @@ from exchange.model.enums import AssetClass, OrderFlag, OrdType, PositionSide
 from exchange.model.notation.decimals import trimmed_text
 from exchange.services.clearing import fields
 from exchange.services.clearing.accounts.forced_trades import stored_cause
-from exchange.services.clearing.accounts.report import Report
+from exchange.services.clearing.accounts.report import AccountReport
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.books import views
-from exchange.services.clearing.books.ledger import AWAY_TRADE
 from exchange.services.clearing.books.lot_sides import trade_side
-from exchange.services.clearing.books.records import Entry
+from exchange.services.clearing.books.open_state import AWAY_TRADE
+from exchange.services.clearing.books.records import AccountJournalRow
 from exchange.services.clearing.calendars import time_text
 
 ROWS_MAX = {"pdf": 5_000, "csv": 50_000}
@@ -60,7 +60,7 @@ _CAPACITIES = (OrderFlag.AGENCY, OrderFlag.PRINCIPAL, OrderFlag.RISKLESS_PRINCIP
 _DIGITS = 80
 
 
-def tabulate(report: Report, form: str, capacity: str) -> dict[str, Rows]:
+def tabulate(report: AccountReport, form: str, capacity: str) -> dict[str, Rows]:
     """The sections; only the trades unless the report is for a statement. Raises ClientFault.
 
     `capacity` stands in where an order stated none.
@@ -100,7 +100,7 @@ def tabulate(report: Report, form: str, capacity: str) -> dict[str, Rows]:
     return sections
 
 
-def _trades(report: Report, capacity: str) -> Iterator[dict[str, str | Decimal]]:
+def _trades(report: AccountReport, capacity: str) -> Iterator[dict[str, str | Decimal]]:
     for trade in report.trades(report.start):
         instrument = report.market.traded(trade)
         gross = _padded(report, instrument.currency, text(trade.value))
@@ -122,7 +122,7 @@ def _trades(report: Report, capacity: str) -> Iterator[dict[str, str | Decimal]]
             }
 
 
-def _away_trades(report: Report, capacity: str) -> Iterator[dict[str, str | Decimal]]:
+def _away_trades(report: AccountReport, capacity: str) -> Iterator[dict[str, str | Decimal]]:
     """One for each journal row that moved the traded asset."""
     for entry in report.entries:
         is_wanted = entry.kind == AWAY_TRADE and entry.date >= report.start
@@ -160,11 +160,11 @@ def _away_trades(report: Report, capacity: str) -> Iterator[dict[str, str | Deci
         }
 
 
-def _balances(report: Report) -> Rows:
+def _balances(report: AccountReport) -> Rows:
     return [_balance(report, unit, *ends) for unit, ends in report.balances().items()]
 
 
-def _sides(report: Report) -> Rows:
+def _sides(report: AccountReport) -> Rows:
     """The longs and shorts of a hedge. Their sum is among the balances."""
     rows: Rows = []
     for unit, side, qty, cost in report.held_sides():
@@ -184,7 +184,7 @@ def _sides(report: Report) -> Rows:
     return rows
 
 
-def _results(report: Report, balances: list[Any]) -> dict[str, Any]:
+def _results(report: AccountReport, balances: list[Any]) -> dict[str, Any]:
     """By currency. `accruals` is the part of the value that no balance shows."""
     results: dict[str, Any] = {r.currency: _row(report, r, _RESULTS) for r in report.performance()}
     for currency, row in results.items():
@@ -193,7 +193,7 @@ def _results(report: Report, balances: list[Any]) -> dict[str, Any]:
     return results
 
 
-def _summary(report: Report, balances: Rows) -> Rows:
+def _summary(report: AccountReport, balances: Rows) -> Rows:
     """The results, with the columns that lead from the opening value to the closing one."""
     with localcontext(prec=_DIGITS):
         opening, results = report.opening(), _results(report, balances)
@@ -215,7 +215,7 @@ def _summary(report: Report, balances: Rows) -> Rows:
     return list(results.values())
 
 
-def _row(report: Report, message: object, columns: str) -> dict[str, str | Decimal]:
+def _row(report: AccountReport, message: object, columns: str) -> dict[str, str | Decimal]:
     """The named fields: # marks a number, $ an amount in the message's currency."""
     row: dict[str, str | Decimal] = {}
     for column in columns.split():
@@ -228,12 +228,12 @@ def _row(report: Report, message: object, columns: str) -> dict[str, str | Decim
     return row
 
 
-def _padded(report: Report, currency: str, amount: str) -> Decimal:
+def _padded(report: AccountReport, currency: str, amount: str) -> Decimal:
     whole, _, part = amount.partition(".")
     return Decimal(f"{whole}.{part.ljust(report.decimals_of(currency), '0')}")
 
 
-def _activity(report: Report, entry: Entry) -> dict[str, str | Decimal]:
+def _activity(report: AccountReport, entry: AccountJournalRow) -> dict[str, str | Decimal]:
     asset, shown = report.market.shown(entry)
     amount = _amount(report, entry.unit, shown)
     return {
@@ -245,7 +245,7 @@ def _activity(report: Report, entry: Entry) -> dict[str, str | Decimal]:
     }
 
 
-def _payment_fees(report: Report) -> Rows:
+def _payment_fees(report: AccountReport) -> Rows:
     """They are part of the deposits and withdrawals under "Other activity"."""
     return [
         {
@@ -260,11 +260,13 @@ def _payment_fees(report: Report) -> Rows:
     ]
 
 
-def _amount(report: Report, unit: str, shown: str) -> Decimal:
+def _amount(report: AccountReport, unit: str, shown: str) -> Decimal:
     return Decimal(shown) if report.market.security(unit) else _padded(report, unit, shown)
 
 
-def _balance(report: Report, unit: str, opening: int, closing: int) -> dict[str, str | Decimal]:
+def _balance(
+    report: AccountReport, unit: str, opening: int, closing: int
+) -> dict[str, str | Decimal]:
     currency, security = report.market.rate(unit)[0], report.market.security(unit)
     is_future = security and security.asset_class == AssetClass.FUTURE
     value = report.open_result(unit) if is_future else report.value(unit, closing)

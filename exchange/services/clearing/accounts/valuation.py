@@ -12,13 +12,13 @@ from exchange.services.clearing.accounts import hedges
 from exchange.services.clearing.amounts import unit_of
 from exchange.services.clearing.assets.bonds import accrued_amount, unpaid_coupons
 from exchange.services.clearing.assets.corporate_actions import net_amounts
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Valuation
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import DailyValuation
 from exchange.services.clearing.books.stored import json_text
 from exchange.services.clearing.books.tables import PRICES, VALUATIONS
 
 
-def prices(books: Books) -> dict[str, tuple[int, int]]:
+def prices(books: ClearingBooks) -> dict[str, tuple[int, int]]:
     """The value of each security and coin in its currency, and of each BASE/QUOTE, as ratios."""
     market, listed = books.market, books.market.instruments.ordered()
     found = {unit: market.rate(unit)[1].as_integer_ratio() for unit in map(unit_of, listed)}
@@ -30,7 +30,7 @@ def prices(books: Books) -> dict[str, tuple[int, int]]:
     return found
 
 
-def open_results(books: Books, only: int = 0) -> list[Valuation]:
+def open_results(books: ClearingBooks, only: int = 0) -> list[DailyValuation]:
     """The unrealised P&L of each position in a perpetual. Its unit stands in for the currency."""
     market, found = books.market, []
     for account, key in sorted(x for x in books.perpetual_costs if only in {0, x[0]}):
@@ -38,11 +38,11 @@ def open_results(books: Books, only: int = 0) -> list[Valuation]:
         gain = books.total(account, unit) * market.unit_value(instrument)
         gain -= books.perpetual_costs[account, key]
         value = round(gain * market.rate(instrument.currency)[1])
-        found.append(Valuation(account, books.head.date, unit, value, 0, 0))
+        found.append(DailyValuation(account, books.head.date, unit, value, 0, 0))
     return found
 
 
-def valuations(books: Books, only: int = 0) -> list[Valuation]:
+def valuations(books: ClearingBooks, only: int = 0) -> list[DailyValuation]:
     """The present value of one account or all. Futures count through their variation margin."""
     market, today, rate_of = books.market, books.head.date, cache(books.market.rate)
     values = Counter({key[:2]: 0 for key in books.flows})
@@ -70,7 +70,7 @@ def valuations(books: Books, only: int = 0) -> list[Valuation]:
     for coupon in unpaid_coupons(books):
         add(*coupon)
     return [
-        Valuation(
+        DailyValuation(
             account,
             today,
             currency,
@@ -82,7 +82,7 @@ def valuations(books: Books, only: int = 0) -> list[Valuation]:
     ]
 
 
-def end_day(books: Books) -> None:
+def end_day(books: ClearingBooks) -> None:
     """Store today's values and prices."""
     for row in valuations(books) + open_results(books) + hedges.as_valuations(books):
         books.history.add(VALUATIONS, *row[:3], *map(str, row[3:]))
@@ -90,7 +90,7 @@ def end_day(books: Books) -> None:
     books.flows.drop(*books.flows)
 
 
-def time_weighted_return(days: Iterable[Valuation], start: str) -> Fraction | None:
+def time_weighted_return(days: Iterable[DailyValuation], start: str) -> Fraction | None:
     """Link daily returns from `start` on; None if no day had capital.
 
     Deposits count from the start of their day, withdrawals from its end.

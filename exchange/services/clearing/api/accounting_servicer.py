@@ -21,8 +21,8 @@ from exchange.services.clearing.amounts import text
 from exchange.services.clearing.api.listings import window
 from exchange.services.clearing.api.servicer import scoped_id
 from exchange.services.clearing.bookkeeper import Bookkeeper
-from exchange.services.clearing.books import chart
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books import chart_of_accounts
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.shortfalls import withdrawable
 
@@ -88,7 +88,7 @@ class AccountingServicer:
         move = await self._checked(request)
         return f"Move {move}. Reason: {move.reason}"
 
-    async def _checked(self, request: pb.MoveHouseFundsRequest) -> moves.Move:
+    async def _checked(self, request: pb.MoveHouseFundsRequest) -> moves.HouseMove:
         move = await self._keeper.look(partial(moves.read, request=request))
         await self._valued(partial(moves.require_funds, move=move), move.asset)
         if move.source.account > 0:
@@ -129,12 +129,12 @@ class AccountingServicer:
         self._ctx.audit("action", call.principal, rpc, MessageToString(request, as_one_line=True))
 
 
-def _own_change(request: pb.SetOwnAccountRequest, books: Books) -> tuple[int, str]:
+def _own_change(request: pb.SetOwnAccountRequest, books: ClearingBooks) -> tuple[int, str]:
     market, account = books.market, moves.account_named(books, request.owner)
     name = "/".join(owner(market, account).values())
     if market.accounts[account].independent and not request.remove:
         raise fields.refused(f"{name} is an independent account, so its money is a customer's")
-    if request.remove and books.general.name_of(account).startswith(chart.INSURANCE):
+    if request.remove and books.general.name_of(account).startswith(chart_of_accounts.INSURANCE):
         raise fields.refused(f"{name} is the venue's while a perpetual names it as its fund")
     held = [
         f"{market.text(unit, amount)} {market.name(unit)}"

@@ -18,12 +18,12 @@ from exchange.services.clearing.amounts import text
 from exchange.services.clearing.api.listings import page
 from exchange.services.clearing.api.servicer import scoped_id
 from exchange.services.clearing.bookkeeper import Bookkeeper
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import TradeRow
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.calendars import time_text
 from exchange.services.clearing.incidents import register
-from exchange.services.clearing.incidents.preview import Preview
+from exchange.services.clearing.incidents.preview import BustPreview
 from exchange.services.clearing.incidents.selection import select
 
 
@@ -115,15 +115,15 @@ class IncidentServicer:
         return False
 
 
-def _require_retry(request: pb.BustIncidentRequest, key: str, books: Books) -> None:
+def _require_retry(request: pb.BustIncidentRequest, key: str, books: ClearingBooks) -> None:
     if key not in register.ids(books) or register.find(books, key).preview_id != request.preview_id:
         raise ClientFault("ALREADY_EXISTS", "this request_id was used for another request")
 
 
 def _preview(
-    request: pb.PreviewIncidentRequest, last_late_ids: list[int], books: Books
+    request: pb.PreviewIncidentRequest, last_late_ids: list[int], books: ClearingBooks
 ) -> pb.PreviewIncidentResponse:
-    preview = Preview(books, request.selection, last_late_ids)
+    preview = BustPreview(books, request.selection, last_late_ids)
     trades, token = page(request, preview.trades)
     answer = pb.PreviewIncidentResponse(
         next_page_token=token, preview_id=preview.id, summary=preview.summary
@@ -137,14 +137,14 @@ def _preview(
     return answer
 
 
-def _incidents(request: pb.ListIncidentsRequest, books: Books) -> pb.ListIncidentsResponse:
+def _incidents(request: pb.ListIncidentsRequest, books: ClearingBooks) -> pb.ListIncidentsResponse:
     wanted = [request.incident_id] if request.incident_id else register.ids(books)
     keys, token = page(request, wanted)
     rows = [_incident(key, books) for key in keys]
     return pb.ListIncidentsResponse(incidents=rows, next_page_token=token)
 
 
-def _incident(key: str, books: Books) -> pb.Incident:
+def _incident(key: str, books: ClearingBooks) -> pb.Incident:
     found = register.find(books, key)
     return pb.Incident(
         id=key,
@@ -157,7 +157,9 @@ def _incident(key: str, books: Books) -> pb.Incident:
     )
 
 
-def _outcomes(request: pb.ListIncidentTradesRequest, books: Books) -> pb.ListIncidentTradesResponse:
+def _outcomes(
+    request: pb.ListIncidentTradesRequest, books: ClearingBooks
+) -> pb.ListIncidentTradesResponse:
     incident = register.find(books, request.incident_id)
     others = [] if request.refused_only else [*incident.pending, *incident.busted]
     ids, token = page(request, sorted([*incident.refusals, *others]))
@@ -172,7 +174,7 @@ def _outcomes(request: pb.ListIncidentTradesRequest, books: Books) -> pb.ListInc
     return answer
 
 
-def _trade(books: Books, trade: TradeRow, refusal: str) -> pb.IncidentTrade:
+def _trade(books: ClearingBooks, trade: TradeRow, refusal: str) -> pb.IncidentTrade:
     instrument = books.market.traded(trade)
     return pb.IncidentTrade(
         trade_id=trade.id,

@@ -17,9 +17,9 @@ from exchange.services.clearing.amounts import text
 from exchange.services.clearing.assets.bonds import accrued_amount
 from exchange.services.clearing.assets.corporate_actions import per_unit, withheld
 from exchange.services.clearing.books import fenced, valuation_price, views
-from exchange.services.clearing.books.history import Selection
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Effect, Obligation
+from exchange.services.clearing.books.history import HistoryFilter
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import Obligation, QueuedCommand
 from exchange.services.clearing.books.stored import json_text
 from exchange.services.clearing.calendars import settlement_date
 from exchange.services.clearing.defaults.withdrawals import customer_notes
@@ -33,7 +33,7 @@ LEGS_SHOWN = 5
 _STATUSES = ("open", "closed", "provisional", "instructed", "rejected", "failing")
 
 
-class Scope(NamedTuple):
+class QueryScope(NamedTuple):
     """The member and accounts that a clearing query asks for and may see; 0 and None mean all."""
 
     member: int = 0
@@ -63,7 +63,7 @@ def token_after(request: Any, rows: Sequence[Any]) -> str:
     return encode_page_token(getattr(rows[-1], "number", rows[-1].id))
 
 
-def _refused(books: Books, effect: Effect) -> str:
+def _refused(books: ClearingBooks, effect: QueuedCommand) -> str:
     market = books.market
     legs = [
         "/".join(views.owner(market, account).values())
@@ -80,7 +80,7 @@ def _refused(books: Books, effect: Effect) -> str:
 
 
 def status(
-    books: Books, _request: object, _scope: Scope, down: str = ""
+    books: ClearingBooks, _request: object, _scope: QueryScope, down: str = ""
 ) -> pb.GetClearingStatusResponse:
     """Totals and house accounts. `down` names the shards that are."""
     waits = valuation_price.waits(books)
@@ -116,7 +116,7 @@ def status(
     )
 
 
-def rules(books: Books, _request: object, scope: Scope) -> pb.GetClearingRulesResponse:
+def rules(books: ClearingBooks, _request: object, scope: QueryScope) -> pb.GetClearingRulesResponse:
     """The rules, without other members' commissions and tax rates."""
     name = books.market.members.get(scope.member)
     visible = {key: terms for key, terms in books.rules.commissions.items() if name in {None, key}}
@@ -128,7 +128,7 @@ def rules(books: Books, _request: object, scope: Scope) -> pb.GetClearingRulesRe
 
 
 def obligations(
-    books: Books, request: pb.ListObligationsRequest, scope: Scope
+    books: ClearingBooks, request: pb.ListObligationsRequest, scope: QueryScope
 ) -> pb.ListObligationsResponse:
     """Open or closed obligations."""
     wanted = one_of(request.status or "open", _STATUSES, "status")
@@ -152,7 +152,7 @@ def obligations(
         raise invalid("account", "closed obligations are kept per member; list the trades")
     else:
         rows = books.history.obligations(
-            Selection(None, day, day, after, size), member=scope.member, instrument=key
+            HistoryFilter(None, day, day, after, size), member=scope.member, instrument=key
         )
     return pb.ListObligationsResponse(
         obligations=[views.obligation(books.market, one, scope.account) for one in rows],
@@ -161,7 +161,7 @@ def obligations(
 
 
 def instructions(
-    parties: Parties, books: Books, request: Any, _scope: Scope
+    parties: Parties, books: ClearingBooks, request: Any, _scope: QueryScope
 ) -> pb.ListSettlementInstructionsResponse:
     """What is open at the external depository."""
     if books.rules.depository != "external":
@@ -174,14 +174,16 @@ def instructions(
     )
 
 
-def balances(books: Books, request: Any, scope: Scope) -> pb.ListSettledBalancesResponse:
+def balances(
+    books: ClearingBooks, request: Any, scope: QueryScope
+) -> pb.ListSettledBalancesResponse:
     """Settled and trade-date balances."""
     rows, token = page(request, list(books.totals(scope.accounts).items()))
     found = [views.balance(books.market, k, books.settled.get(k, 0), total) for k, total in rows]
     return pb.ListSettledBalancesResponse(balances=found, next_page_token=token)
 
 
-def exposures(books: Books, request: Any, scope: Scope) -> pb.ListExposuresResponse:
+def exposures(books: ClearingBooks, request: Any, scope: QueryScope) -> pb.ListExposuresResponse:
     """Exposure and margin."""
     rows, token = page(request, list(margin.exposures(books, scope.member).items()))
     return pb.ListExposuresResponse(
@@ -189,13 +191,17 @@ def exposures(books: Books, request: Any, scope: Scope) -> pb.ListExposuresRespo
     )
 
 
-def actions(books: Books, request: Any, _scope: Scope) -> pb.ListCorporateActionsResponse:
+def actions(
+    books: ClearingBooks, request: Any, _scope: QueryScope
+) -> pb.ListCorporateActionsResponse:
     """Corporate actions."""
     rows, token = page(request, books.actions.ordered())
     return pb.ListCorporateActionsResponse(actions=map(views.action, rows), next_page_token=token)
 
 
-def entitlements(books: Books, request: Any, scope: Scope) -> pb.ListEntitlementsResponse:
+def entitlements(
+    books: ClearingBooks, request: Any, scope: QueryScope
+) -> pb.ListEntitlementsResponse:
     """Unpaid cash of corporate actions."""
     owed = [
         (action, account, qty)
@@ -224,7 +230,7 @@ def entitlements(books: Books, request: Any, scope: Scope) -> pb.ListEntitlement
 
 
 def accrued(
-    books: Books, request: pb.GetAccruedInterestRequest, _scope: Scope
+    books: ClearingBooks, request: pb.GetAccruedInterestRequest, _scope: QueryScope
 ) -> pb.GetAccruedInterestResponse:
     """A bond's accrued interest."""
     if not request.trade_id:

@@ -14,7 +14,7 @@ from exchange.services.clearing import fields
 from exchange.services.clearing.assets import announcements, options
 from exchange.services.clearing.assets.adjustment_method import is_occ
 from exchange.services.clearing.bookkeeper import Bookkeeper
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 
 
 async def merger_warning(keeper: Bookkeeper, request: pb.AnnounceCorporateActionRequest) -> str:
@@ -49,7 +49,9 @@ async def merger_warning(keeper: Bookkeeper, request: pb.AnnounceCorporateAction
     return warning
 
 
-def _facts(request: pb.AnnounceCorporateActionRequest, books: Books) -> tuple[str, str, bool, bool]:
+def _facts(
+    request: pb.AnnounceCorporateActionRequest, books: ClearingBooks
+) -> tuple[str, str, bool, bool]:
     announcements.announce(books, request)  # validates only
     terms, today = request.action, books.head.date
     target, acquirer = map(books.market.instrument, (terms.symbol, terms.new_symbol))

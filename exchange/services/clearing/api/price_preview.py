@@ -9,11 +9,11 @@ from exchange.model.venue.findings import some_of
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import ONE, text, value_at
 from exchange.services.clearing.assets import deliverables, expiry, options
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.valuation_price import open_interest, price_of
 
 
-def impact(request: PreviewClearingPriceRequest, books: Books) -> str:
+def impact(request: PreviewClearingPriceRequest, books: ClearingBooks) -> str:
     """Empty for a near price, and if nothing is left to pay, as before a retry."""
     if not request.obligation_id:
         return _of_final_price(books, books.market.instrument(request.symbol), request.price)
@@ -30,7 +30,7 @@ def impact(request: PreviewClearingPriceRequest, books: Books) -> str:
     )
 
 
-def _of_final_price(books: Books, contract: Instrument, given: str) -> str:
+def _of_final_price(books: ClearingBooks, contract: Instrument, given: str) -> str:
     is_own, settled, _ = expiry.settled_by(books, contract)
     priced = books.market.instruments.get(contract.option.underlying_id, contract)
     new, last = fields.price(given, priced), price_of(books, priced)
@@ -56,7 +56,7 @@ def _of_final_price(books: Books, contract: Instrument, given: str) -> str:
     return f"{far}. At settlement, {', and '.join(effects)}."
 
 
-def _payoff(books: Books, option: Instrument, price: int) -> int:
+def _payoff(books: ClearingBooks, option: Instrument, price: int) -> int:
     spot = options.displayed(books.market.instruments[option.option.underlying_id], price)
     each = options.intrinsic(option, spot) * option.contract_multiplier * ONE
     return round(each * open_interest(books, option) / int(10**option.qty_decimals))

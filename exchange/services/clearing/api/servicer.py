@@ -26,22 +26,22 @@ from exchange.services.clearing.accounts.client_document import (
     issuer_of,
     legal_name,
 )
-from exchange.services.clearing.accounts.report import Report
+from exchange.services.clearing.accounts.report import AccountReport
 from exchange.services.clearing.api import listings, price_preview
-from exchange.services.clearing.api.listings import Scope
+from exchange.services.clearing.api.listings import QueryScope
 from exchange.services.clearing.api.merger_check import merger_warning
 from exchange.services.clearing.assets import expiry
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books import views
 from exchange.services.clearing.books.engine_balances import BREAKS_MAX
-from exchange.services.clearing.books.history import History, Selection
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.history import ClearingHistory, HistoryFilter
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.reconciliation import MemberFile
 from exchange.services.clearing.requests import check, fingerprint
 from exchange.services.clearing.settlement.iso20022 import read_advices
 from exchange.services.clearing.shortfalls import require_at_home
 from exchange.services.clearing.succession import fence
-from exchange.services.clearing.succession.preview import NO_LOSS, Preview, outages, preview
+from exchange.services.clearing.succession.preview import NO_LOSS, DefaultPreview, outages, preview
 from exchange.services.runtime import Permission, allows
 from exchange.services.runtime.peers.parties import CCP, DEPOSITORY, VENUE, Parties, load_parties
 
@@ -55,7 +55,7 @@ _CHANGE_WHAT_IS_DUE = frozenset(
 )
 
 
-class Servicer:
+class ClearingServicer:
     """The gRPC servicer of ClearingService: obligations, corporate actions and defaults.
 
     Every answer reflects all that the primary had acknowledged when the call arrived.
@@ -66,7 +66,9 @@ class Servicer:
         self._reports = asyncio.Semaphore(REPORTS_AT_ONCE)
         self._typesetting = asyncio.Lock()
 
-    async def _read(self, answer: Callable[[Books, Any, Scope], T], request: Any, call: Call) -> T:
+    async def _read(
+        self, answer: Callable[[ClearingBooks, Any, QueryScope], T], request: Any, call: Call
+    ) -> T:
         try:
             await self._keeper.sync()
         except UnavailableError:
@@ -109,7 +111,7 @@ class Servicer:
         """The fence learns what options pay first, in case this service ends right after."""
         key, keeper = scoped_id(request, call), self._keeper
 
-        def payoffs(books: Books) -> dict[str, str]:
+        def payoffs(books: ClearingBooks) -> dict[str, str]:
             stated = {} if books.history.request(key) else expiry.stated_prices(books, request)
             return due_records.payoffs(books, books.final_prices | stated)
 
@@ -176,7 +178,7 @@ class Servicer:
         answer.summary += "".join(f". Note: {one}" for one in notes if one not in answer.summary)
         return answer
 
-    async def _affordable(self, request: pb.DeclareDefaultRequest) -> Preview:
+    async def _affordable(self, request: pb.DeclareDefaultRequest) -> DefaultPreview:
         found = await preview(self._keeper, request.member, _declaration(request))
         if why := found.answer.shortfall:
             raise fields.refused(f"{request.member} was not stopped, as {why}")
@@ -291,7 +293,7 @@ class Servicer:
         accounts = None if wanted.accounts is None else set(wanted.accounts)
 
         def read(db: sa.Connection) -> pb.ListClearedTradesResponse:
-            rows = list(History(db).trades(wanted))
+            rows = list(ClearingHistory(db).trades(wanted))
             sides = [s for row in rows for s in views.confirmations(self._market, row, accounts)]
             return pb.ListClearedTradesResponse(
                 trades=sides, next_page_token=listings.token_after(request, rows)
@@ -303,7 +305,7 @@ class Servicer:
         """List the journal."""
         wanted = await self._read(_selection, request, call)
         rows = await self._keeper.store.read(
-            lambda db: list(History(db).entries(wanted, movements=True))
+            lambda db: list(ClearingHistory(db).entries(wanted, movements=True))
         )
         return pb.ListClearingEntriesResponse(
             entries=[views.entry(self._market, row) for row in rows],
@@ -315,7 +317,7 @@ class Servicer:
     ) -> pb.ListTaxLotsResponse:
         """List lots."""
 
-        def read(report: Report) -> pb.ListTaxLotsResponse:
+        def read(report: AccountReport) -> pb.ListTaxLotsResponse:
             lots, token = listings.page(request, report.lots(closed=request.closed))
             return pb.ListTaxLotsResponse(lots=map(report.lot_view, lots), next_page_token=token)
 
@@ -344,7 +346,7 @@ class Servicer:
         issuer = issuer_of(parties[VENUE], brand)
         head = Letterhead(issuer, parties[member], parties[holder], config.statement_note, brand)
 
-        def read(report: Report) -> tuple[str, bytes | pdf.Document]:
+        def read(report: AccountReport) -> tuple[str, bytes | pdf.PdfDocument]:
             sections = statements.tabulate(report, form, head.holder.capacity)
             if form == "csv":
                 return report.end, statements.as_csv(sections)
@@ -396,11 +398,11 @@ class Servicer:
                 raise invalid("content", str(fault).replace(f"{path}: ", "")) from None
         return pb.ReconcileFileResponse(breaks=breaks[:BREAKS_MAX], warnings=file.warnings)
 
-    async def _report(self, request: Any, call: Call, work: Callable[[Report], T]) -> T:
+    async def _report(self, request: Any, call: Call, work: Callable[[AccountReport], T]) -> T:
         request.member = request.member or call.principal.member
 
         def read(db: sa.Connection) -> T:
-            report.history = History(db)
+            report.history = ClearingHistory(db)
             return work(report)
 
         async with self._reports:
@@ -408,7 +410,9 @@ class Servicer:
             return await self._keeper.store.read(read)
 
 
-def _check_safekeeping_account(advice: pb.DepositoryAdvice, parties: Parties, books: Books) -> None:
+def _check_safekeeping_account(
+    advice: pb.DepositoryAdvice, parties: Parties, books: ClearingBooks
+) -> None:
     """The books know only the member's name, so an account number is checked and removed here."""
     one, stated = books.obligations.get(advice.obligation_id), advice.safekeeping_account
     if one is None:  # the books will refuse it, unless it is a retry
@@ -428,7 +432,7 @@ def _declaration(
     return pb.ClearingDefault(**{field.name: value for field, value in request.ListFields()})
 
 
-def _summary(request: Any, books: Books) -> str:
+def _summary(request: Any, books: ClearingBooks) -> str:
     check(books, request)
     if isinstance(request, pb.CancelCorporateActionRequest):
         action = views.action(books.actions[request.action_id])
@@ -446,7 +450,7 @@ def _summary(request: Any, books: Books) -> str:
     return ""
 
 
-def _isins(books: Books) -> dict[str, str]:
+def _isins(books: ClearingBooks) -> dict[str, str]:
     return {one.symbol: one.isin for one in books.market.instruments.values()}
 
 
@@ -463,19 +467,19 @@ def _acting_member(request: Any, call: Call) -> str:
     return call.principal.member
 
 
-def _scope(books: Books, request: Any, call: Call) -> Scope:
+def _scope(books: ClearingBooks, request: Any, call: Call) -> QueryScope:
     member, account = getattr(request, "member", ""), getattr(request, "account", "")
     if not allows(call.principal, Permission.VENUE_READ):
         if member not in {"", call.principal.member}:
             raise ClientFault("NOT_YOURS", "a member can read only its own data")
     elif not (member or account):
-        return Scope()
+        return QueryScope()
     member = member or call.principal.member
     key = books.market.member(member)
     if account:
         only = books.market.account(member, account)
-        return Scope(key, only, [only])
-    return Scope(key, 0, list(books.market.accounts_of[key]))
+        return QueryScope(key, only, [only])
+    return QueryScope(key, 0, list(books.market.accounts_of[key]))
 
 
 def _period(request: Any) -> tuple[str, str]:
@@ -487,19 +491,21 @@ def _period(request: Any) -> tuple[str, str]:
     return start, end
 
 
-def _selection(_books: Books, request: Any, scope: Scope) -> Selection:
-    return Selection(
+def _selection(_books: ClearingBooks, request: Any, scope: QueryScope) -> HistoryFilter:
+    return HistoryFilter(
         scope.accounts, *_period(request), *listings.window(request), request.newest_first
     )
 
 
-def _reported_account(scope: Scope) -> int:
+def _reported_account(scope: QueryScope) -> int:
     if not scope.accounts:
         raise invalid("member", "name the member whose account to report")
     return scope.accounts[0]
 
 
-def _statement_owner(books: Books, _request: Any, scope: Scope) -> tuple[str, str, str]:
+def _statement_owner(
+    books: ClearingBooks, _request: Any, scope: QueryScope
+) -> tuple[str, str, str]:
     """The names of the member, the account and its holder's party."""
     key = _reported_account(scope)
     member, account = views.owner(books.market, key).values()
@@ -507,6 +513,8 @@ def _statement_owner(books: Books, _request: Any, scope: Scope) -> tuple[str, st
     return member, account, member if is_first else f"{member}/{account}"
 
 
-def _begin_report(books: Books, request: Any, scope: Scope) -> Report:
+def _begin_report(books: ClearingBooks, request: Any, scope: QueryScope) -> AccountReport:
     is_statement = isinstance(request, pb.GetStatementRequest) and not request.confirmations
-    return Report(books, _reported_account(scope), *_period(request), is_statement=is_statement)
+    return AccountReport(
+        books, _reported_account(scope), *_period(request), is_statement=is_statement
+    )

@@ -12,8 +12,8 @@ from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import ONE
 from exchange.services.clearing.assets import distributions
 from exchange.services.clearing.assets.options import displayed
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Action
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import CorporateActionRecord
 from exchange.services.clearing.calendars import (
     add_days,
     following,
@@ -30,7 +30,9 @@ _COMMON_HOLIDAYS = ("-01-01", "-12-25")
 _CYCLE_DAYS_MAX = 14
 
 
-def set_dates(books: Books, action: Action, terms: pb.CorporateAction) -> None:
+def set_dates(
+    books: ClearingBooks, action: CorporateActionRecord, terms: pb.CorporateAction
+) -> None:
     """Read the stated dates and derive the others. Raises ClientFault."""
     today, share = books.head.date, books.market.instruments[action.instrument]
     ex, record, pay = (
@@ -53,7 +55,7 @@ def set_dates(books: Books, action: Action, terms: pb.CorporateAction) -> None:
     action.ex_date, action.record_date, action.pay_date = ex, record, pay
 
 
-def warnings(books: Books, action: Action) -> list[str]:
+def warnings(books: ClearingBooks, action: CorporateActionRecord) -> list[str]:
     """Dates on which the market or the banks are closed. They are kept as stated."""
     rules, share = books.rules, books.market.instruments[action.instrument]
     if rules.cycle(share) is None:
@@ -73,7 +75,9 @@ def warnings(books: Books, action: Action) -> list[str]:
     return found
 
 
-def _usual_ex_date(books: Books, action: Action, record: str, pay: str) -> str:
+def _usual_ex_date(
+    books: ClearingBooks, action: CorporateActionRecord, record: str, pay: str
+) -> str:
     rules, share = books.rules, books.market.instruments[action.instrument]
     size = _size(books, share, action)
     if size is None or not record:
@@ -89,7 +93,9 @@ def _usual_ex_date(books: Books, action: Action, record: str, pay: str) -> str:
     return next((day for day in late if is_trading_day(rules, share, day)), record)
 
 
-def _size(books: Books, share: Instrument, action: Action) -> Fraction | None:
+def _size(
+    books: ClearingBooks, share: Instrument, action: CorporateActionRecord
+) -> Fraction | None:
     """What is distributed, as a share of the holding; None if it is not a distribution."""
     ratio, price = Fraction(*action.ratio), displayed(share, books.market.mark(share))
     if action.kind == "stock_dividend":

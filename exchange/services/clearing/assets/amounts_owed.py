@@ -8,13 +8,18 @@ from fractions import Fraction
 
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.transfer import LEGS_MAX
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Effect, House, Leg, Owed
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import (
+    DeclaredReceivables,
+    HouseAccount,
+    Leg,
+    QueuedCommand,
+)
 
 Amounts = Mapping[int, Fraction | int]
 
 
-def declare(books: Books, name: str, instrument: Instrument, exact: Amounts) -> None:
+def declare(books: ClearingBooks, name: str, instrument: Instrument, exact: Amounts) -> None:
     """Set the amounts owed under a name, rounded as they will be paid. Only changes are sent."""
     if not books.has_risk_model(instrument):
         return
@@ -22,20 +27,22 @@ def declare(books: Books, name: str, instrument: Instrument, exact: Amounts) -> 
     declare_on(books, name, shard, instrument.currency, exact)
 
 
-def declare_on(books: Books, name: str, shard: int, currency: str, exact: Amounts) -> None:
+def declare_on(books: ClearingBooks, name: str, shard: int, currency: str, exact: Amounts) -> None:
     """Set rounded amounts owed that belong to no instrument. Only changes are sent."""
-    owed = books.owed.get(name) or Owed(shard, currency)
+    owed = books.owed.get(name) or DeclaredReceivables(shard, currency)
     rounded = {key: books.rounded(owed.currency, amount) for key, amount in exact.items()}
     _change(books, name, owed, {key: amount for key, amount in rounded.items() if amount})
 
 
-def declare_exact(books: Books, name: str, instrument: Instrument, amounts: dict[int, int]) -> None:
+def declare_exact(
+    books: ClearingBooks, name: str, instrument: Instrument, amounts: dict[int, int]
+) -> None:
     """Set amounts that accounts owe each other, without rounding. Only changes are sent."""
-    new = Owed(books.shard_of(instrument.instrument_id), instrument.currency)
+    new = DeclaredReceivables(books.shard_of(instrument.instrument_id), instrument.currency)
     _change(books, name, books.owed.get(name, new), dict(amounts))
 
 
-def pay_declared(books: Books, name: str, kind: str) -> None:
+def pay_declared(books: ClearingBooks, name: str, kind: str) -> None:
     """Pay those as they stand, and end them in the same command."""
     owed = books.owed[name]
     legs = [Leg(key, owed.currency, amount) for key, amount in sorted(owed.amounts.items())]
@@ -45,7 +52,9 @@ def pay_declared(books: Books, name: str, kind: str) -> None:
 
 
 @contextmanager
-def declaring(books: Books, name: str, instrument: Instrument, exact: Amounts) -> Iterator[None]:
+def declaring(
+    books: ClearingBooks, name: str, instrument: Instrument, exact: Amounts
+) -> Iterator[None]:
     """Declare payables before the commands that move the value, and receivables after them.
 
     No account is then ever worth more in the engine than it really is.
@@ -56,14 +65,14 @@ def declaring(books: Books, name: str, instrument: Instrument, exact: Amounts) -
 
 
 def pay(
-    books: Books,
+    books: ClearingBooks,
     name: str,
     label: tuple[str, str],
     currency: str,
     exact: Amounts,
     *,
     withheld: Mapping[int, int] | None = None,
-    payer: House = House.ISSUERS,
+    payer: HouseAccount = HouseAccount.ISSUERS,
     shard: int | None = None,
 ) -> None:
     """Pay, and end each account's amount owed in the same command. `label` is kind and detail.
@@ -85,14 +94,16 @@ def pay(
     _change(books, name, owed, {})
 
 
-def refresh(books: Books, effect: Effect) -> None:
+def refresh(books: ClearingBooks, effect: QueuedCommand) -> None:
     """Bring a refused declaration up to date, since later ones or the payment have overtaken it."""
     owed = books.owed.get(effect.arguments["name"])
     amounts = owed.amounts if owed else {}
     effect.arguments["rows"] = [(key, amounts.get(key, 0)) for key, _ in effect.arguments["rows"]]
 
 
-def _change(books: Books, name: str, owed: Owed, amounts: dict[int, int]) -> None:
+def _change(
+    books: ClearingBooks, name: str, owed: DeclaredReceivables, amounts: dict[int, int]
+) -> None:
     keys = sorted({*amounts, *owed.amounts})
     rows = [(key, amounts.get(key, 0)) for key in keys if amounts.get(key) != owed.amounts.get(key)]
     for start in range(0, len(rows), LEGS_MAX):

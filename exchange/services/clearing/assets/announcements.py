@@ -20,8 +20,8 @@ from exchange.services.clearing.assets import (
     distributions,
     options,
 )
-from exchange.services.clearing.books.ledger import Books, Plan
-from exchange.services.clearing.books.records import Action
+from exchange.services.clearing.books.open_state import ClearingBooks, Plan
+from exchange.services.clearing.books.records import CorporateActionRecord
 from exchange.services.clearing.calendars import date_at
 
 TERMS = {
@@ -41,7 +41,7 @@ _PERCENTAGES = {
 }
 
 
-def announce(books: Books, request: pb.AnnounceCorporateActionRequest) -> Plan:
+def announce(books: ClearingBooks, request: pb.AnnounceCorporateActionRequest) -> Plan:
     """Check a corporate action."""
     terms = request.action
     kind = one_of(terms.kind, TERMS, "kind")
@@ -50,7 +50,7 @@ def announce(books: Books, request: pb.AnnounceCorporateActionRequest) -> Plan:
     if given not in TERMS[kind]:
         wanted = ", or ".join(TERMS[kind]) or "no terms"
         raise invalid("action", f"a {kind} takes {wanted}; got {given or 'none'}")
-    action = Action(
+    action = CorporateActionRecord(
         len(books.actions) + 1,
         kind,
         instrument.instrument_id,
@@ -91,7 +91,7 @@ def announce(books: Books, request: pb.AnnounceCorporateActionRequest) -> Plan:
     return apply
 
 
-def cancel(books: Books, request: pb.CancelCorporateActionRequest) -> Plan:
+def cancel(books: ClearingBooks, request: pb.CancelCorporateActionRequest) -> Plan:
     """Check the withdrawal of an action."""
     action = books.actions.get(request.action_id)
     if action is None:
@@ -107,7 +107,7 @@ def cancel(books: Books, request: pb.CancelCorporateActionRequest) -> Plan:
     return apply
 
 
-def _active(books: Books, symbol: str, *, is_share: bool) -> Instrument:
+def _active(books: ClearingBooks, symbol: str, *, is_share: bool) -> Instrument:
     found = books.market.instrument(symbol)
     if found.status == InstrumentStatus.RETIRED:
         raise fields.refused(f"{found.symbol} is retired")
@@ -119,7 +119,10 @@ def _active(books: Books, symbol: str, *, is_share: bool) -> Instrument:
 
 
 def _read_numbers(
-    books: Books, instrument: Instrument, action: Action, terms: pb.CorporateAction
+    books: ClearingBooks,
+    instrument: Instrument,
+    action: CorporateActionRecord,
+    terms: pb.CorporateAction,
 ) -> None:
     kind = action.kind
     if terms.amount:
@@ -149,7 +152,9 @@ def _read_numbers(
             setattr(action, name, text(int(fields.percent(stated, name) * 10**11), 9))
 
 
-def _check_distribution(books: Books, share: Instrument, action: Action) -> None:
+def _check_distribution(
+    books: ClearingBooks, share: Instrument, action: CorporateActionRecord
+) -> None:
     new, price = books.market.instruments[action.acquirer], books.market.mark(share)
     if action.kind == "spin_off":
         if price and distributions.value(books, action) >= options.displayed(share, price):
@@ -165,7 +170,9 @@ def _check_distribution(books: Books, share: Instrument, action: Action) -> None
         raise invalid("new_symbol", f"{new.symbol} expires before the ex-date, {action.ex_date}")
 
 
-def _check_new_symbol(books: Books, instrument: Instrument, action: Action) -> None:
+def _check_new_symbol(
+    books: ClearingBooks, instrument: Instrument, action: CorporateActionRecord
+) -> None:
     symbol = action.new_symbol
     if action.kind == "rights":
         right = _active(books, symbol, is_share=False)

@@ -10,19 +10,22 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import POSITION_MAX
 from exchange.services.clearing.assets import deliverables, fixing, option_adjustments, options
 from exchange.services.clearing.assets.adjustment_method import is_occ
-from exchange.services.clearing.assets.option_adjustments import Exchange, Terms
+from exchange.services.clearing.assets.option_adjustments import (
+    AdjustedOptionTerms,
+    ShareConsideration,
+)
 from exchange.services.clearing.assets.options import displayed, intrinsic
 from exchange.services.clearing.books import valuation_price
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Action
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import CorporateActionRecord
 
 
-def is_basket(books: Books, option: Instrument) -> bool:
+def is_basket(books: ClearingBooks, option: Instrument) -> bool:
     """Whether an option delivers more than its underlying."""
     return option.instrument_id in books.market.extras
 
 
-def joins(books: Books, option: Instrument, new: Instrument, worth: Fraction) -> bool:
+def joins(books: ClearingBooks, option: Instrument, new: Instrument, worth: Fraction) -> bool:
     """Whether a spin-off of that displayed `worth` joins what an option delivers.
 
     It also does where the older methods would have a covered writer pay for it in cash.
@@ -38,7 +41,7 @@ def joins(books: Books, option: Instrument, new: Instrument, worth: Fraction) ->
     )
 
 
-def shard_obstacle(books: Books, action: Action) -> str:
+def shard_obstacle(books: ClearingBooks, action: CorporateActionRecord) -> str:
     """Why open options cannot deliver the share that an action brings; "" if they can."""
     market = books.market
     if action.kind not in {"merger", "spin_off"} or not action.acquirer:
@@ -57,10 +60,10 @@ def shard_obstacle(books: Books, action: Action) -> str:
 
 
 def convert(
-    books: Books,
+    books: ClearingBooks,
     option: Instrument,
     parties: tuple[Instrument, Instrument],
-    change: Exchange,
+    change: ShareConsideration,
     *,
     is_kept: bool = False,
 ) -> None:
@@ -102,13 +105,15 @@ def convert(
     lost = max(sign * (displayed(option, units) - strike) * size, Fraction(0))
     fixing.end_auctions(books, option)
     deliverables.set_extras(books, option, extras)
-    terms = Terms(market.instruments[main], size, units, mark * Fraction(before, size))
+    terms = AdjustedOptionTerms(
+        market.instruments[main], size, units, mark * Fraction(before, size)
+    )
     option_adjustments.change_terms(
         books, option, terms, lost if known is None else min(lost, known)
     )
 
 
-def _holdings(books: Books, option: Instrument) -> defaultdict[int, Fraction]:
+def _holdings(books: ClearingBooks, option: Instrument) -> defaultdict[int, Fraction]:
     held = defaultdict[int, Fraction](Fraction)
     held[option.option.underlying_id] += option.contract_multiplier
     for share, qty in deliverables.extras(books, option):
@@ -116,6 +121,6 @@ def _holdings(books: Books, option: Instrument) -> defaultdict[int, Fraction]:
     return held
 
 
-def _price(books: Books, key: int) -> Fraction:
+def _price(books: ClearingBooks, key: int) -> Fraction:
     share = books.market.instruments[key]
     return displayed(share, valuation_price.price_of(books, share))

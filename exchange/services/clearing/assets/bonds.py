@@ -14,7 +14,7 @@ from exchange.model.enums import DayCount
 from exchange.model.market.instrument import BondTerms, Instrument
 from exchange.services.clearing.amounts import ONE
 from exchange.services.clearing.assets import amounts_owed
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.calendars import add_days, date_at, following, settlement_date
 from exchange.services.clearing.settlement.netting import open_in
 
@@ -39,7 +39,7 @@ def accrued_amount(bond: Instrument, qty: int, day: str) -> Fraction:
     return face_amount(bond, qty) * _interest(bond.bond, dates[index - 1], dates[index], when)
 
 
-def pay_coupon(books: Books, bond: Instrument, *, final: bool = False) -> None:
+def pay_coupon(books: ClearingBooks, bond: Instrument, *, final: bool = False) -> None:
     """Pay a coupon that is due today, or the one at maturity.
 
     It goes to the holders by contract: a trade that settles on or after its date does not count.
@@ -64,12 +64,12 @@ def pay_coupon(books: Books, bond: Instrument, *, final: bool = False) -> None:
         amounts_owed.pay(books, coupon_name(bond), label, bond.currency, amounts, shard=shard)
 
 
-def pay_day(books: Books, bond: Instrument, due: str) -> str:
+def pay_day(books: ClearingBooks, bond: Instrument, due: str) -> str:
     """When a coupon or the principal is paid. The delay earns no interest."""
     return following(books.rules, bond, due) if books.has_risk_model(bond) else due
 
 
-def unpaid_coupons(books: Books) -> Iterator[tuple[int, str, Fraction]]:
+def unpaid_coupons(books: ClearingBooks) -> Iterator[tuple[int, str, Fraction]]:
     """Account, currency and amount of the coupons that no longer accrue and are not paid yet."""
     for key in books.expiries:
         bond = books.market.instruments[key]
@@ -81,7 +81,7 @@ def unpaid_coupons(books: Books) -> Iterator[tuple[int, str, Fraction]]:
                 yield account, bond.currency, last
 
 
-def declare_coupon(books: Books, bond: Instrument) -> None:
+def declare_coupon(books: ClearingBooks, bond: Instrument) -> None:
     """The next coupon is owed from its ex-date: the first day whose trades settle too late."""
     if not bond.bond.coupon_ppm or bond.instrument_id not in books.expiries:
         return
@@ -95,7 +95,7 @@ def declare_coupon(books: Books, bond: Instrument) -> None:
     )
 
 
-def next_ex_date(books: Books, bond: Instrument) -> str:
+def next_ex_date(books: ClearingBooks, bond: Instrument) -> str:
     """The first ex-date of a coupon after today; "" if there is none."""
     if not bond.bond.coupon_ppm:
         return ""
@@ -115,7 +115,7 @@ def coupon_name(bond: Instrument) -> str:
     return f"coupon {bond.instrument_id}"
 
 
-def _coupon(books: Books, bond: Instrument, when: date) -> dict[int, Fraction]:
+def _coupon(books: ClearingBooks, bond: Instrument, when: date) -> dict[int, Fraction]:
     dates = _schedule(bond.bond, bond.expiry_ts_ns)
     terms, previous = bond.bond, dates[dates.index(when) - 1]
     rate = _interest(terms, previous, when, when)

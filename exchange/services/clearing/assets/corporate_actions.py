@@ -32,20 +32,20 @@ from exchange.services.clearing.assets import (
     splits,
 )
 from exchange.services.clearing.assets.option_adjustments import (
-    Exchange,
+    ShareConsideration,
     adjust,
     is_below_threshold,
     lower_strike,
 )
 from exchange.services.clearing.books import fenced, valuation_price
-from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.lots import note_conversion, note_fraction
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.ported import tax_names
-from exchange.services.clearing.books.records import Action, Leg
+from exchange.services.clearing.books.records import CorporateActionRecord, Leg
 from exchange.services.clearing.settlement.netting import transform
 
 
-def advance(books: Books) -> None:
+def advance(books: ClearingBooks) -> None:
     """Apply the ex-dates and pay dates that have come, one action per instrument at a time."""
     today = books.head.date
     fenced.catch_up(books)
@@ -67,7 +67,7 @@ def advance(books: Books) -> None:
     ex_date_holds.follow(books)
 
 
-def declare_owed(books: Books) -> None:
+def declare_owed(books: ClearingBooks) -> None:
     """Bring the engine level with the entitlements that are not paid yet."""
     for action in books.actions.ordered():
         if action.status == "ex" and action.kind in distributions.KINDS:
@@ -81,7 +81,7 @@ def declare_owed(books: Books) -> None:
                 covered_writers.declare_deferred(books, action)
 
 
-def withheld(books: Books, action: Action) -> dict[int, int]:
+def withheld(books: ClearingBooks, action: CorporateActionRecord) -> dict[int, int]:
     """The tax of each account, at its own, its member's or the action's rate. Shorts pay gross."""
     if not action.withholding_percent:
         return {}
@@ -99,7 +99,7 @@ def withheld(books: Books, action: Action) -> dict[int, int]:
     return taxes
 
 
-def net_amounts(books: Books, action: Action) -> dict[int, Fraction]:
+def net_amounts(books: ClearingBooks, action: CorporateActionRecord) -> dict[int, Fraction]:
     """What each account is still to receive, after tax."""
     instrument = books.market.instruments[action.instrument]
     amounts = _amounts(action, instrument, action.entitled)
@@ -108,7 +108,7 @@ def net_amounts(books: Books, action: Action) -> dict[int, Fraction]:
     return amounts
 
 
-def record_holders(books: Books) -> None:
+def record_holders(books: ClearingBooks) -> None:
     """At the end of a record date, note the entitlements that settled holdings do not cover."""
     for action in books.actions.ordered():
         if (
@@ -128,14 +128,14 @@ def _as_of_ex_date(settled: int, entitled: int, split: Fraction) -> int:
     return entitled if settled == int(entitled * split) else int(settled / split)
 
 
-def per_unit(action: Action, instrument: Instrument) -> Fraction:
+def per_unit(action: CorporateActionRecord, instrument: Instrument) -> Fraction:
     """The action's cash per base unit."""
     return Fraction(action.amount, 10**instrument.qty_decimals)
 
 
 def finish(
-    books: Books, instrument: Instrument, *kinds: str, status: str = "completed"
-) -> Action | None:
+    books: ClearingBooks, instrument: Instrument, *kinds: str, status: str = "completed"
+) -> CorporateActionRecord | None:
     """End the instrument's action that waits for the engine, if it is of one of these kinds."""
     for action in books.actions.ordered():
         waits = action.instrument == instrument.instrument_id and action.status == "processing"
@@ -146,7 +146,7 @@ def finish(
 
 
 def on_split(
-    books: Books, instrument: Instrument, ratio: Fraction, *, is_held: bool = False
+    books: ClearingBooks, instrument: Instrument, ratio: Fraction, *, is_held: bool = False
 ) -> None:
     """Convert lots, obligations and options, before the positions and the price are split.
 
@@ -168,16 +168,18 @@ def on_split(
     finish(books, instrument, "split", "stock_dividend")
 
 
-def _follow_split(books: Books, option: Instrument, share: Instrument, ratio: Fraction) -> None:
+def _follow_split(
+    books: ClearingBooks, option: Instrument, share: Instrument, ratio: Fraction
+) -> None:
     if baskets.is_basket(books, option):
         price = options.displayed(share, valuation_price.price_of(books, share))
-        baskets.convert(books, option, (share, share), Exchange(price, ratio))
+        baskets.convert(books, option, (share, share), ShareConsideration(price, ratio))
     else:
         price = options.spot_of(books, option) or Fraction(0)
-        adjust(books, option, share, Exchange(price, ratio))
+        adjust(books, option, share, ShareConsideration(price, ratio))
 
 
-def on_retired(books: Books, target: Instrument) -> None:
+def on_retired(books: ClearingBooks, target: Instrument) -> None:
     """Carry out a merger or write-off, now that its target can no longer trade."""
     action = finish(books, target, "merger", "write_off")
     if action is None:
@@ -191,7 +193,7 @@ def on_retired(books: Books, target: Instrument) -> None:
     price = max(round(deal / target.cash_scale), 1)
     old, new = units = unit_of(target), unit_of(acquirer)
     shown = Fraction(10**target.qty_decimals, ONE)
-    change = Exchange(deal * shown, Fraction(*action.ratio), cash * shown)
+    change = ShareConsideration(deal * shown, Fraction(*action.ratio), cash * shown)
     is_cover_first = bool(ratio) and books.has_fences(target)  # or a writer could sell it
     if is_cover_first:
         _follow_merger(books, target, acquirer, change)
@@ -222,7 +224,7 @@ def on_retired(books: Books, target: Instrument) -> None:
 
 
 def _follow_merger(
-    books: Books, target: Instrument, acquirer: Instrument, change: Exchange
+    books: ClearingBooks, target: Instrument, acquirer: Instrument, change: ShareConsideration
 ) -> None:
     for option in options.written_on(books, target):
         if baskets.is_basket(books, option):
@@ -234,19 +236,21 @@ def _follow_merger(
             expiry.expire(books, option, None if change.price else Fraction(0))
 
 
-def _amounts(action: Action, instrument: Instrument, held: dict[int, int]) -> dict[int, Fraction]:
+def _amounts(
+    action: CorporateActionRecord, instrument: Instrument, held: dict[int, int]
+) -> dict[int, Fraction]:
     return {account: qty * per_unit(action, instrument) for account, qty in held.items()}
 
 
-def _name(action: Action) -> str:
+def _name(action: CorporateActionRecord) -> str:
     return f"action {action.id}"
 
 
-def _label(action: Action) -> str:
+def _label(action: CorporateActionRecord) -> str:
     return f"{action.symbol}, action {action.id}"
 
 
-def _is_busy(books: Books, action: Action) -> bool:
+def _is_busy(books: ClearingBooks, action: CorporateActionRecord) -> bool:
     """Whether an earlier change to the instrument or its options is still to be applied."""
     own = {action.instrument, action.acquirer if action.kind in distributions.KINDS else 0}
     share = books.market.instruments[action.instrument]
@@ -259,21 +263,21 @@ def _is_busy(books: Books, action: Action) -> bool:
     return bool(own & changing) or precedence.action_waits(books, action)
 
 
-def _is_fenced(books: Books, action: Action, share: Instrument) -> bool:
+def _is_fenced(books: ClearingBooks, action: CorporateActionRecord, share: Instrument) -> bool:
     is_live = share.status == InstrumentStatus.ACTIVE
     return is_live and action.kind != "symbol_change" and books.has_fences(share)
 
 
-def split_ratio(action: Action) -> Fraction:
+def split_ratio(action: CorporateActionRecord) -> Fraction:
     """By what a split or stock dividend multiplies the shares."""
     return Fraction(*action.ratio) + (action.kind == "stock_dividend")
 
 
-def _reason(action: Action) -> str:
+def _reason(action: CorporateActionRecord) -> str:
     return f"{action.kind} of {_label(action)}"
 
 
-def _begin(books: Books, action: Action, share: Instrument) -> None:
+def _begin(books: ClearingBooks, action: CorporateActionRecord, share: Instrument) -> None:
     """A split that the engine may refuse is not booked ahead, so that staff can discard it."""
     books.price_waits.drop(("action", action.id))
     if obstacle := baskets.shard_obstacle(books, action):
@@ -301,7 +305,7 @@ def _begin(books: Books, action: Action, share: Instrument) -> None:
     fenced.catch_up(books)  # a canceled action has no commands
 
 
-def _go_ex(books: Books, action: Action, instrument: Instrument) -> None:
+def _go_ex(books: ClearingBooks, action: CorporateActionRecord, instrument: Instrument) -> None:
     key, reason = action.instrument, _reason(action)
     parties = instrument, books.market.instruments[action.acquirer or key]
     action.status = "processing"
@@ -350,7 +354,9 @@ def _go_ex(books: Books, action: Action, instrument: Instrument) -> None:
             books.command("reopen", reason, instrument=key)
 
 
-def _detach(books: Books, action: Action, worth: Fraction, reason: str) -> None:
+def _detach(
+    books: ClearingBooks, action: CorporateActionRecord, worth: Fraction, reason: str
+) -> None:
     """Lower orders and prices by the displayed `worth` of what a share's holder receives."""
     instrument = books.market.instruments[action.instrument]
     key, tick = action.instrument, instrument.tick_size
@@ -373,7 +379,7 @@ def _detach(books: Books, action: Action, worth: Fraction, reason: str) -> None:
     books.command(how, reason, instrument=key, price=price)
     if action.kind == "cash_dividend":
         return
-    change = Exchange(worth * mark / dividend, cash=worth)
+    change = ShareConsideration(worth * mark / dividend, cash=worth)
     is_dividend = action.kind == "special_dividend"
     for option in options.written_on(books, instrument):
         is_exempt = is_dividend and is_below_threshold(books, option, action.amount)
@@ -385,14 +391,16 @@ def _detach(books: Books, action: Action, worth: Fraction, reason: str) -> None:
             adjust(books, option, instrument, change)
 
 
-def _follow_as_basket(books: Books, option: Instrument, action: Action, worth: Fraction) -> bool:
+def _follow_as_basket(
+    books: ClearingBooks, option: Instrument, action: CorporateActionRecord, worth: Fraction
+) -> bool:
     """Adjust an option for a distribution if it then delivers several shares; else return False."""
     share = books.market.instruments[action.instrument]
     new = books.market.instruments[action.acquirer or action.instrument]
     if action.kind == "spin_off" and baskets.joins(books, option, new, worth):
-        change = Exchange(worth, Fraction(*action.ratio))
+        change = ShareConsideration(worth, Fraction(*action.ratio))
     elif action.kind != "cash_dividend" and baskets.is_basket(books, option):
-        change = Exchange(worth, Fraction(0), worth)
+        change = ShareConsideration(worth, Fraction(0), worth)
     else:
         return False
     baskets.convert(books, option, (share, new), change, is_kept=True)

@@ -17,13 +17,13 @@ from exchange.model.enums import InstrumentStatus, OptionType
 from exchange.model.market.instrument import Instrument
 from exchange.services.clearing.assets import amounts_owed, exercises, options, other_shard
 from exchange.services.clearing.books import fenced, valuation_price
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Action, Leg
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import CorporateActionRecord, Leg
 
 _DEFERRAL = "deferral"
 
 
-class Parties(NamedTuple):
+class CoveredCallParties(NamedTuple):
     """The call options on a share before a corporate action, with holders and covered writers.
 
     It has the cash of each of them.
@@ -36,7 +36,7 @@ class Parties(NamedTuple):
     last_effect: int
 
 
-def note(books: Books, share: Instrument) -> Parties:
+def note(books: ClearingBooks, share: Instrument) -> CoveredCallParties:
     """Call it before the action changes any balance."""
     written = options.written_on(books, share) if books.has_fences(share) else []
     calls = [one for one in written if one.option.option_type == OptionType.CALL]
@@ -46,7 +46,7 @@ def note(books: Books, share: Instrument) -> Parties:
     held_cash, written_cash = (
         {key: books.total(key, share.currency) for key in sorted(x)} for x in (holders, writers)
     )
-    return Parties(
+    return CoveredCallParties(
         share,
         [call.instrument_id for call in calls],
         held_cash,
@@ -55,7 +55,12 @@ def note(books: Books, share: Instrument) -> Parties:
     )
 
 
-def defer(books: Books, before: Parties, action: Action, coming: Mapping[int, Fraction]) -> None:
+def defer(
+    books: ClearingBooks,
+    before: CoveredCallParties,
+    action: CorporateActionRecord,
+    coming: Mapping[int, Fraction],
+) -> None:
     """Put off to the pay date what writers lack, up to the cash that is `coming` to each then."""
     currency, lacking = before.share.currency, _lacking(books, before)
     received = _received(books, before) if lacking else {}
@@ -71,20 +76,22 @@ def defer(books: Books, before: Parties, action: Action, coming: Mapping[int, Fr
         declare_deferred(books, action)
 
 
-def declare_deferred(books: Books, action: Action) -> None:
+def declare_deferred(books: ClearingBooks, action: CorporateActionRecord) -> None:
     """Have the engine count it, so that a writer cannot spend it."""
     share = books.market.instruments[action.instrument]
     amounts_owed.declare_exact(books, _name(action), share, action.deferred)
 
 
-def pay_deferred(books: Books, action: Action) -> None:
+def pay_deferred(books: ClearingBooks, action: CorporateActionRecord) -> None:
     """Call it once the action's cash is paid."""
     if action.deferred:
         amounts_owed.pay_declared(books, _name(action), _DEFERRAL)
         books.actions.put(action.id, action).deferred = {}
 
 
-def pay_in_kind(books: Books, before: Parties, action: Action | None = None) -> None:
+def pay_in_kind(
+    books: ClearingBooks, before: CoveredCallParties, action: CorporateActionRecord | None = None
+) -> None:
     """Have writers that still lack cash sell to the holders what no call needs as cover.
 
     A split by hand has no `action`.
@@ -100,7 +107,9 @@ def pay_in_kind(books: Books, before: Parties, action: Action | None = None) -> 
         cash = {x: max(exercises.free_cash(books, x, share), due[x]) for x in due}
         cash |= {writer: -amount for writer, amount in lacking.items()}
         offers = [
-            exercises.Offer(x, security, price, exercises.free_shares(books, x, share, security))
+            exercises.WriterShares(
+                x, security, price, exercises.free_shares(books, x, share, security)
+            )
             for x in lacking
         ]
         legs = exercises.sales_to_holders(books, offers, cash, due)
@@ -114,12 +123,12 @@ def pay_in_kind(books: Books, before: Parties, action: Action | None = None) -> 
             other_shard.deliver(books, label, legs, security, at_cost=True)
 
 
-def _name(action: Action) -> str:
+def _name(action: CorporateActionRecord) -> str:
     return f"calls of action {action.id}"
 
 
 def _lacking(
-    books: Books, before: Parties, deferred: Mapping[int, int] | None = None
+    books: ClearingBooks, before: CoveredCallParties, deferred: Mapping[int, int] | None = None
 ) -> dict[int, int]:
     """The part of each writer's payment that its free cash did not cover."""
     share, found = before.share, {}
@@ -130,7 +139,7 @@ def _lacking(
     return {writer: amount for writer, amount in found.items() if amount > 0}
 
 
-def _received(books: Books, before: Parties) -> dict[int, int]:
+def _received(books: ClearingBooks, before: CoveredCallParties) -> dict[int, int]:
     currency = before.share.currency
     changes = {key: books.total(key, currency) - cash for key, cash in before.holders.items()}
     return {holder: amount for holder, amount in changes.items() if amount > 0}

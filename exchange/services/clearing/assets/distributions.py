@@ -12,14 +12,14 @@ from exchange.services.clearing.amounts import text, unit_of
 from exchange.services.clearing.assets import other_shard
 from exchange.services.clearing.assets.options import displayed
 from exchange.services.clearing.books import fenced, valuation_price
-from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.lots import note_distribution, note_fraction
-from exchange.services.clearing.books.records import Action, Leg
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import CorporateActionRecord, Leg
 
 KINDS = ("spin_off", "rights")
 
 
-def value(books: Books, action: Action) -> Fraction:
+def value(books: ClearingBooks, action: CorporateActionRecord) -> Fraction:
     """By how much a share's displayed price falls. After rights, to the theoretical price."""
     market, ratio = books.market, Fraction(*action.ratio)
     share, new = market.instruments[action.instrument], market.instruments[action.acquirer]
@@ -33,7 +33,7 @@ def value(books: Books, action: Action) -> Fraction:
 
 
 @contextmanager
-def distributing(books: Books, action: Action, label: str) -> Iterator[None]:
+def distributing(books: ClearingBooks, action: CorporateActionRecord, label: str) -> Iterator[None]:
     """Debit shorts before the commands that lower the share's price, and credit longs after.
 
     No account is then ever worth more in the engine than it really is.
@@ -58,14 +58,14 @@ def distributing(books: Books, action: Action, label: str) -> Iterator[None]:
     _deliver(books, action, label, {account: qty for account, qty in holders.items() if qty > 0})
 
 
-def follow_revision(books: Books, action: Action, label: str) -> None:
+def follow_revision(books: ClearingBooks, action: CorporateActionRecord, label: str) -> None:
     """Deliver or take back what a bust or correction of an earlier trade has changed."""
     if books.market.instruments[action.acquirer].status != InstrumentStatus.RETIRED:
         _deliver(books, action, label, action.entitled)
     action.status, action.entitled = "completed", {}
 
 
-def _cost_left(books: Books, action: Action) -> Fraction:
+def _cost_left(books: ClearingBooks, action: CorporateActionRecord) -> Fraction:
     """The share of the cost that the same day's earlier distributions leave."""
     taken = (
         fields.percent(one.cost_percent, "cost")
@@ -77,7 +77,9 @@ def _cost_left(books: Books, action: Action) -> Fraction:
     return max(1 - sum(taken, Fraction(0)), Fraction(0))
 
 
-def _deliver(books: Books, action: Action, label: str, more: Mapping[int, int]) -> None:
+def _deliver(
+    books: ClearingBooks, action: CorporateActionRecord, label: str, more: Mapping[int, int]
+) -> None:
     """Deliver on further holdings. A spin-off pays cash for fractions; those of rights lapse."""
     market = books.market
     share, new = market.instruments[action.instrument], market.instruments[action.acquirer]

@@ -6,7 +6,7 @@ from exchange.model.enums import InstrumentStatus
 from exchange.model.market.fences import has_come
 from exchange.model.units import NS_PER_S
 from exchange.services.clearing.books import fenced
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.calendars import add_days, end_ns
 
 _LATEST_NS = 2**63 - 1
@@ -14,7 +14,7 @@ _SKEW_NS = 10 * NS_PER_S
 """A hold that begins at once is dated back, in case its shard's clock is behind."""
 
 
-def being_changed(books: Books) -> set[int]:
+def being_changed(books: ClearingBooks) -> set[int]:
     """The instruments to which, or to whose options, the engine has yet to apply a change."""
     return {
         effect.arguments[name]
@@ -24,7 +24,7 @@ def being_changed(books: Books) -> set[int]:
     }
 
 
-def awaiting_engine(books: Books) -> set[int]:
+def awaiting_engine(books: ClearingBooks) -> set[int]:
     """The instruments with a pending change that the books will only learn from the engine.
 
     An exercise does not count: once the hold is in force, the engine refuses it.
@@ -37,7 +37,7 @@ def awaiting_engine(books: Books) -> set[int]:
     }
 
 
-def is_in_force(books: Books, key: int) -> bool:
+def is_in_force(books: ClearingBooks, key: int) -> bool:
     """Whether the engine holds an instrument now, and no queued command ends that."""
     now_ns = books.now_ns - books.head.ahead_ns
     queued = (x.arguments for x in books.effects.values() if x.action == "hold_ex_date")
@@ -45,7 +45,7 @@ def is_in_force(books: Books, key: int) -> bool:
     return all(has_come(due_ns, now_ns) for due_ns in (books.engine_holds.get(key, 0), *coming))
 
 
-def note_record(books: Books, key: int, due_ns: int, *, is_ours: bool) -> None:
+def note_record(books: ClearingBooks, key: int, due_ns: int, *, is_ours: bool) -> None:
     """Follow the engine's record of a hold. Staff or a split by hand may have written it too."""
     for holds in [books.engine_holds] if is_ours else [books.engine_holds, books.ex_date_holds]:
         if due_ns:
@@ -54,7 +54,7 @@ def note_record(books: Books, key: int, due_ns: int, *, is_ours: bool) -> None:
             holds.drop(key)
 
 
-def repeat(books: Books) -> None:
+def repeat(books: ClearingBooks) -> None:
     """Send the holds of former rules again, so that the books see them in force."""
     for key, due_ns in sorted(books.ex_date_holds.items()):
         instrument = books.market.instruments[key]
@@ -63,7 +63,7 @@ def repeat(books: Books) -> None:
             _send(books, key, due_ns)
 
 
-def follow(books: Books) -> None:
+def follow(books: ClearingBooks) -> None:
     """Set each hold to the next ex-date. One that has begun lasts until the action is applied."""
     wanted: dict[int, int] = {}
     for action in books.actions.values():
@@ -83,7 +83,7 @@ def follow(books: Books) -> None:
             _send(books, key, wanted.get(key, 0))
 
 
-def _not_long_ago(books: Books, key: int, due_ns: int) -> int:
+def _not_long_ago(books: ClearingBooks, key: int, due_ns: int) -> int:
     """A hold for today that dated from midnight would raise an alarm, and end in an auction."""
     now_ns = books.now_ns - books.head.ahead_ns
     if due_ns <= now_ns and is_due(books, key):
@@ -91,17 +91,17 @@ def _not_long_ago(books: Books, key: int, due_ns: int) -> int:
     return max(due_ns, now_ns - _SKEW_NS)
 
 
-def is_due(books: Books, key: int) -> bool:
+def is_due(books: ClearingBooks, key: int) -> bool:
     """Whether an instrument's hold has begun."""
     return 0 < books.ex_date_holds.get(key, 0) <= books.now_ns - books.head.ahead_ns
 
 
-def hold_now(books: Books, key: int) -> None:
+def hold_now(books: ClearingBooks, key: int) -> None:
     """Hold an instrument for a split, even if an operator has resumed it meanwhile."""
     _send(books, key, books.now_ns - books.head.ahead_ns)
 
 
-def _send(books: Books, key: int, due_ns: int) -> None:
+def _send(books: ClearingBooks, key: int, due_ns: int) -> None:
     reason = f"ex-date hold of {books.market.instruments[key].symbol}"
     books.command("hold_ex_date", reason, held=key, due_ns=due_ns)
     if due_ns:

@@ -19,8 +19,13 @@ from exchange.model.units import NOTIONAL_MAX
 from exchange.services.clearing.amounts import ONE, apportion, unit_of, unit_size, value_at
 from exchange.services.clearing.assets import deliverables
 from exchange.services.clearing.books import shard_cash, valuation_price
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Effect, EngineAccrual, Exercise, Leg
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import (
+    EngineAccrual,
+    Leg,
+    PendingExercise,
+    QueuedCommand,
+)
 from exchange.services.clearing.books.tables import REQUESTS
 from exchange.services.clearing.calendars import settlement_date
 from exchange.services.clearing.settlement.fails import purchase
@@ -29,7 +34,7 @@ from exchange.services.clearing.settlement.netting import defer
 _LEGS_PER_SALE = 4
 
 
-class Offer(NamedTuple):
+class WriterShares(NamedTuple):
     """Shares with which an assigned option writer can pay, in base units, and their price."""
 
     writer: int
@@ -39,8 +44,12 @@ class Offer(NamedTuple):
 
 
 def queue(
-    books: Books, request: pb.ExerciseOptionRequest, option: Instrument, account: int, qty: int
-) -> Effect:
+    books: ClearingBooks,
+    request: pb.ExerciseOptionRequest,
+    option: Instrument,
+    account: int,
+    qty: int,
+) -> QueuedCommand:
     """Send an exercise to the engine. The request has no outcome until the engine answers."""
     effect = books.command(
         "exercise",
@@ -51,11 +60,11 @@ def queue(
         qty=qty,
         cash_settled=books.rules.of(option).cash_settled,
     )
-    books.exercises.put(request.request_id, Exercise(effect.number, option.instrument_id))
+    books.exercises.put(request.request_id, PendingExercise(effect.number, option.instrument_id))
     return effect
 
 
-def fund_writers(books: Books, option: Instrument, qty: int, gain: Fraction) -> None:
+def fund_writers(books: ClearingBooks, option: Instrument, qty: int, gain: Fraction) -> None:
     """Fetch cash from the writers' other shards first, or the engine would sell their shares."""
     if not books.shards:
         return
@@ -68,7 +77,10 @@ def fund_writers(books: Books, option: Instrument, qty: int, gain: Fraction) -> 
 
 
 def equalise(
-    books: Books, option: Instrument, contracts: Mapping[int, int], gain: Fraction = Fraction(0)
+    books: ClearingBooks,
+    option: Instrument,
+    contracts: Mapping[int, int],
+    gain: Fraction = Fraction(0),
 ) -> None:
     """Pay for what an adjustment after expiry has cut off, less any loss on the rest."""
     source = books.fixing_sources.get(option.instrument_id)
@@ -80,7 +92,7 @@ def equalise(
         books.pay("equalisation", option.symbol, option.currency, amounts)
 
 
-def reserve(books: Books, effect: Effect, request_id: str, spot: Fraction) -> None:
+def reserve(books: ClearingBooks, effect: QueuedCommand, request_id: str, spot: Fraction) -> None:
     """Have a queued exercise in cash first reserve what its holder may pay for writers' shares.
 
     That is the value of all the shares, because the engine sets the price and the writers later.
@@ -96,7 +108,7 @@ def reserve(books: Books, effect: Effect, request_id: str, spot: Fraction) -> No
         terms["reserve"] = [name, min(value, NOTIONAL_MAX)]
 
 
-def release(books: Books, effect: Effect) -> None:
+def release(books: ClearingBooks, effect: QueuedCommand) -> None:
     """End the reserve, if any, after the commands queued so far. The request waits for that."""
     if "reserve" not in (terms := effect.arguments):
         return
@@ -113,7 +125,7 @@ def release(books: Books, effect: Effect) -> None:
             books.exercises.put(request_id, one).effect = last.number
 
 
-def answer(books: Books, effect_number: int, reason: str = "", message: str = "") -> None:
+def answer(books: ClearingBooks, effect_number: int, reason: str = "", message: str = "") -> None:
     """Store the engine's answer as the outcome of the request; no reason = accepted."""
     for request_id, one in list(books.exercises.items()):
         if one.effect == effect_number:
@@ -122,9 +134,9 @@ def answer(books: Books, effect_number: int, reason: str = "", message: str = ""
 
 
 def book(
-    books: Books,
+    books: ClearingBooks,
     events: Sequence[OptionExercised],
-    effect: Effect | None = None,
+    effect: QueuedCommand | None = None,
     *,
     moved: Sequence[Leg] = (),
 ) -> None:
@@ -166,7 +178,7 @@ def book(
             books.command("fund_writer", reason, option=option.instrument_id, account=account)
 
 
-def finish_payment(books: Books, payment: Effect) -> None:
+def finish_payment(books: ClearingBooks, payment: QueuedCommand) -> None:
     """Queue the holder's side of a payment in shares, now that the writer's has been applied.
 
     The engine frees the shares at the exercise. A writer that has sold them since has the cash, so
@@ -188,13 +200,13 @@ def finish_payment(books: Books, payment: Effect) -> None:
     rest.number = payment.number  # ahead of the reserve's release, and of a split queued since
 
 
-def has_ended(books: Books, asset: Instrument) -> bool:
+def has_ended(books: ClearingBooks, asset: Instrument) -> bool:
     """Whether an underlying can no longer be delivered."""
     return asset.status == InstrumentStatus.RETIRED or 0 < asset.expiry_ts_ns <= books.now_ns
 
 
 def deliveries(
-    books: Books, option: Instrument, bought: Mapping[int, int], strike: int
+    books: ClearingBooks, option: Instrument, bought: Mapping[int, int], strike: int
 ) -> list[tuple[Instrument, Mapping[int, int], int]]:
     """Each share that comes with these quantities of the underlying, and its part of the strike.
 
@@ -213,7 +225,7 @@ def deliveries(
     return [(asset, bought, rest), *found]
 
 
-def _share_prices(books: Books, option: Instrument, whole: int) -> list[int]:
+def _share_prices(books: ClearingBooks, option: Instrument, whole: int) -> list[int]:
     """The prices at which its shares together are worth the underlying's part at `whole`."""
     shares = sizes(books, option)
     if len(shares) == 1:
@@ -231,7 +243,9 @@ def delivery(asset: Instrument, bought: Mapping[int, int], strike: int) -> list[
     return [leg for leg in legs if not (is_future and leg.unit == asset.currency)]
 
 
-def defer_delivery(books: Books, asset: Instrument, bought: Mapping[int, int], strike: int) -> None:
+def defer_delivery(
+    books: ClearingBooks, asset: Instrument, bought: Mapping[int, int], strike: int
+) -> None:
     """Let a booked delivery settle on the underlying's cycle."""
     if books.rules.cycle(asset) is not None:
         due = settlement_date(books.rules, asset, books.head.date)
@@ -247,20 +261,20 @@ def contract_size(option: Instrument, asset: Instrument) -> Fraction:
     )
 
 
-def sizes(books: Books, option: Instrument) -> list[tuple[Instrument, Fraction]]:
+def sizes(books: ClearingBooks, option: Instrument) -> list[tuple[Instrument, Fraction]]:
     """Each share that an option delivers, with its units per option unit, the underlying first."""
     asset = books.market.instruments[option.option.underlying_id]
     extras = ((share, Fraction(qty)) for share, qty in deliverables.extras(books, option))
     return [(asset, contract_size(option, asset)), *extras]
 
 
-def cash_writers(books: Books, option: Instrument) -> dict[int, int]:
+def cash_writers(books: ClearingBooks, option: Instrument) -> dict[int, int]:
     """What each cash account has written."""
     held = books.holders(option).items()
     return {account: -qty for account, qty in held if qty < 0 and _is_cash(books, account)}
 
 
-def can_pay(books: Books, option: Instrument, amount: Fraction) -> bool:
+def can_pay(books: ClearingBooks, option: Instrument, amount: Fraction) -> bool:
     """Whether each of them has a displayed amount per contract to spare."""
     per_unit = amount * ONE / 10**option.qty_decimals
     return amount <= 0 or all(
@@ -270,7 +284,7 @@ def can_pay(books: Books, option: Instrument, amount: Fraction) -> bool:
 
 
 def unfunded(
-    books: Books, option: Instrument, contracts: Mapping[int, int], strike: int, payoff: int
+    books: ClearingBooks, option: Instrument, contracts: Mapping[int, int], strike: int, payoff: int
 ) -> Counter[int]:
     """The part of the exercised (positive) and assigned contracts to settle in cash at expiry.
 
@@ -306,7 +320,7 @@ def unfunded(
 
 
 def payment_in_shares(
-    books: Books,
+    books: ClearingBooks,
     option: Instrument,
     in_cash: Mapping[int, int],
     legs: list[Leg],
@@ -332,12 +346,12 @@ def payment_in_shares(
     offers = []
     for writer, (share, size, spot) in product(writers, shares):
         free = free_shares(books, writer, option, share, assigned := -in_cash[writer])
-        offers.append(Offer(writer, share, spot, min(ceil(assigned * size), free)))
+        offers.append(WriterShares(writer, share, spot, min(ceil(assigned * size), free)))
     return sales_to_holders(books, offers, cash, due)
 
 
 def sales_to_holders(
-    books: Books, offers: Sequence[Offer], cash: dict[int, int], due: dict[int, int]
+    books: ClearingBooks, offers: Sequence[WriterShares], cash: dict[int, int], due: dict[int, int]
 ) -> list[Leg]:
     """Legs that end the writers' lack of `cash`, as far as the holders have been paid their `due`.
 
@@ -363,11 +377,11 @@ def sales_to_holders(
     return legs
 
 
-def _is_cash(books: Books, account: int) -> bool:
+def _is_cash(books: ClearingBooks, account: int) -> bool:
     return books.market.account_types.get(account) == AccountType.CASH
 
 
-def free_cash(books: Books, account: int, option: Instrument) -> int:
+def free_cash(books: ClearingBooks, account: int, option: Instrument) -> int:
     """The cash that neither amounts owed, accrued commissions nor written puts need."""
     currency = option.currency
     cash = _total(books, account, option, currency) + sum(
@@ -388,7 +402,7 @@ def free_cash(books: Books, account: int, option: Instrument) -> int:
 
 
 def free_shares(
-    books: Books, account: int, option: Instrument, share: Instrument, assigned: int = 0
+    books: ClearingBooks, account: int, option: Instrument, share: Instrument, assigned: int = 0
 ) -> int:
     """The shares that no written call needs. `assigned` contracts of the option need none."""
     held = _total(books, account, option, unit_of(share)) // unit_size(share)
@@ -399,19 +413,19 @@ def free_shares(
     return held
 
 
-def _total(books: Books, account: int, option: Instrument, unit: str) -> int:
+def _total(books: ClearingBooks, account: int, option: Instrument, unit: str) -> int:
     if books.market.security(unit) or not books.has_rules_11(option):
         return books.total(account, unit)
     return shard_cash.free_on(books, books.shard_of(option.instrument_id), account, unit)
 
 
-def _counts(books: Books, option: Instrument, shard: int) -> bool:
+def _counts(books: ClearingBooks, option: Instrument, shard: int) -> bool:
     """Whether what is owed or written on a shard competes with an option's settlement."""
     return shard == books.shard_of(option.instrument_id) or not books.settles_by_shard
 
 
 def _written(
-    books: Books, account: int, option: Instrument, kind: OptionType
+    books: ClearingBooks, account: int, option: Instrument, kind: OptionType
 ) -> Iterator[tuple[Instrument, int]]:
     for key in books.expiries:
         other = books.market.instruments[key]

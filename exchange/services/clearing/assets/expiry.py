@@ -12,14 +12,14 @@ from exchange.model.venue.findings import some_of
 from exchange.services.clearing import fields
 from exchange.services.clearing.assets import bonds, options, precedence
 from exchange.services.clearing.books import fenced
-from exchange.services.clearing.books.ledger import Books, Plan
-from exchange.services.clearing.books.records import Effect
+from exchange.services.clearing.books.open_state import ClearingBooks, Plan
+from exchange.services.clearing.books.records import QueuedCommand
 from exchange.services.clearing.calendars import add_days, date_at, end_ns
 from exchange.services.clearing.settlement.fails import purchase
 from exchange.services.clearing.settlement.netting import open_in, settle
 
 
-def due_times(books: Books) -> dict[int, int]:
+def due_times(books: ClearingBooks) -> dict[int, int]:
     """When each live instrument is finally settled.
 
     An option waits for its price, for earlier corporate actions, and for exercises that the engine
@@ -37,7 +37,7 @@ def due_times(books: Books) -> dict[int, int]:
     return due
 
 
-def _fence_ns(books: Books, option: Instrument) -> int:
+def _fence_ns(books: ClearingBooks, option: Instrument) -> int:
     """From when in the books' time its engine refuses an exercise; 0 if it has no fence."""
     known_ns = books.head.fence_delays.get(books.shard_of(option.instrument_id))
     if known_ns is None or not books.has_fences(option):
@@ -46,7 +46,7 @@ def _fence_ns(books: Books, option: Instrument) -> int:
     return option.expiry_ts_ns + delay_ns + books.head.ahead_ns
 
 
-def fixing_times(books: Books) -> dict[int, int]:
+def fixing_times(books: ClearingBooks) -> dict[int, int]:
     """When the price is fixed that decides each option: at expiry, not after the delay."""
     instruments = books.market.instruments
     again = {key for key, source in books.fixing_sources.items() if source.is_provisional}
@@ -60,7 +60,7 @@ def fixing_times(books: Books) -> dict[int, int]:
     }
 
 
-def fall_due(books: Books, instrument: Instrument) -> None:
+def fall_due(books: ClearingBooks, instrument: Instrument) -> None:
     """Expire an instrument whose time has come. A bond waits for a business day."""
     maturity = date_at(instrument.expiry_ts_ns)
     day = bonds.pay_day(books, instrument, maturity) if instrument.bond.face_value else maturity
@@ -71,7 +71,7 @@ def fall_due(books: Books, instrument: Instrument) -> None:
         expire(books, instrument)
 
 
-def expire(books: Books, instrument: Instrument, spot: Fraction | None = None) -> None:
+def expire(books: ClearingBooks, instrument: Instrument, spot: Fraction | None = None) -> None:
     """Make the last payments and retire the instrument, upon which the engine settles a future.
 
     `spot` overrides the price of an option's underlying.
@@ -83,7 +83,7 @@ def expire(books: Books, instrument: Instrument, spot: Fraction | None = None) -
         _expire(books, instrument, spot)
 
 
-def _expire(books: Books, instrument: Instrument, spot: Fraction | None) -> None:
+def _expire(books: ClearingBooks, instrument: Instrument, spot: Fraction | None) -> None:
     key, price = instrument.instrument_id, 0
     books.expiries.drop(key)
     if instrument.option.underlying_id:
@@ -101,8 +101,8 @@ def _expire(books: Books, instrument: Instrument, spot: Fraction | None) -> None
 
 
 def settled_by(
-    books: Books, contract: Instrument
-) -> tuple[bool, list[Instrument], dict[str, Effect]]:
+    books: ClearingBooks, contract: Instrument
+) -> tuple[bool, list[Instrument], dict[str, QueuedCommand]]:
     """What a final price settles: the contract itself, waiting options, and refused retirements."""
     withheld = {
         key: effect
@@ -124,7 +124,7 @@ def settled_by(
     return bool(is_own), waiting, withheld
 
 
-def _refuse_before_adjustment(books: Books, option: Instrument) -> None:
+def _refuse_before_adjustment(books: ClearingBooks, option: Instrument) -> None:
     """Nobody could tell whether such a price is that of a share before or after the action."""
     last_day = date_at(option.expiry_ts_ns, books.rules.zone)
     for action in books.actions.ordered() if books.has_fences(option) else ():
@@ -137,7 +137,7 @@ def _refuse_before_adjustment(books: Books, option: Instrument) -> None:
             )
 
 
-def stated_prices(books: Books, request: pb.SetFinalPriceRequest) -> dict[int, int]:
+def stated_prices(books: ClearingBooks, request: pb.SetFinalPriceRequest) -> dict[int, int]:
     """The `final_prices` that a request sets. Raises ClientFault."""
     contract = books.market.instrument(request.symbol)
     is_own, waiting, _ = settled_by(books, contract)
@@ -151,7 +151,7 @@ def stated_prices(books: Books, request: pb.SetFinalPriceRequest) -> dict[int, i
     return {one.instrument_id: price for one in ([contract, *waiting] if is_own else waiting)}
 
 
-def set_final_price(books: Books, request: pb.SetFinalPriceRequest) -> Plan:
+def set_final_price(books: ClearingBooks, request: pb.SetFinalPriceRequest) -> Plan:
     """Check a final settlement price. It also settles the contracts that wait for it."""
     stated, contract = stated_prices(books, request), books.market.instrument(request.symbol)
     is_own, waiting, withheld = settled_by(books, contract)

@@ -25,12 +25,12 @@ from exchange.services.clearing.assets.options import (
     spot_of,
 )
 from exchange.services.clearing.books import valuation_price
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import FixingSource, StatedPrice
 from exchange.services.clearing.books.standing_price import standing_price, stated_price
 
 
-def fix(books: Books, option: Instrument) -> None:
+def fix(books: ClearingBooks, option: Instrument) -> None:
     """Fix an option's expiry price at the underlying's current price."""
     if option.instrument_id in books.fixings:
         confirm(books, option)
@@ -38,7 +38,7 @@ def fix(books: Books, option: Instrument) -> None:
         _fix(books, option, is_provisional=bool(precedence.waiting(books, [option])))
 
 
-def confirm(books: Books, option: Instrument) -> None:
+def confirm(books: ClearingBooks, option: Instrument) -> None:
     """Replace a provisional price with the adjusted one, unless the market has moved on since."""
     source = books.fixing_sources.get(option.instrument_id)
     if not (source and source.is_provisional):
@@ -51,7 +51,7 @@ def confirm(books: Books, option: Instrument) -> None:
         _fix(books, option, is_provisional=False)
 
 
-def known_value(books: Books, option: Instrument) -> Fraction | None:
+def known_value(books: ClearingBooks, option: Instrument) -> Fraction | None:
     """What an expired contract pays at its stated or fixed price; None while that is open."""
     source = books.fixing_sources.get(key := option.instrument_id)
     if not (source and books.has_rules_11(option)):
@@ -64,7 +64,11 @@ def known_value(books: Books, option: Instrument) -> Fraction | None:
 
 
 def follow_adjustment(
-    books: Books, option: Instrument, underlying: Instrument, terms: tuple[int, int], paid: Fraction
+    books: ClearingBooks,
+    option: Instrument,
+    underlying: Instrument,
+    terms: tuple[int, int],
+    paid: Fraction,
 ) -> None:
     """Keep a contract's expiry value under a new multiplier and strike, less what writers paid."""
     if not books.has_rules_11(option):
@@ -82,14 +86,14 @@ def follow_adjustment(
         books.final_prices.put(key, max(units, 1))
 
 
-def pay_at_settlement(books: Books, option: Instrument, amount: Fraction) -> None:
+def pay_at_settlement(books: ClearingBooks, option: Instrument, amount: Fraction) -> None:
     """Owe an amount per expired contract, which may yet be abandoned or get another price."""
     source = books.fixing_sources[option.instrument_id]
     unpaid = Fraction(*source.unpaid) + amount
     books.fixing_sources.put(option.instrument_id, source).unpaid = unpaid.as_integer_ratio()
 
 
-def divide(books: Books, option: Instrument, count: int) -> None:
+def divide(books: ClearingBooks, option: Instrument, count: int) -> None:
     """Spread what an expired contract is worth over the `count` that a split has made of it."""
     if source := books.fixing_sources.get(key := option.instrument_id):
         books.fixing_sources.put(key, source).contracts *= count
@@ -98,20 +102,20 @@ def divide(books: Books, option: Instrument, count: int) -> None:
         books.fixings.put(key, (Fraction(*books.fixings[key]) / count).as_integer_ratio())
 
 
-def end_auctions(books: Books, option: Instrument) -> None:
+def end_auctions(books: ClearingBooks, option: Instrument) -> None:
     """An expired option comes to deliver other shares, so later auctions no longer price it."""
     if source := books.fixing_sources.get(option.instrument_id):
         books.fixing_sources.put(option.instrument_id, source).takes_auctions = False
 
 
-def _is_final(books: Books, option: Instrument) -> bool:
+def _is_final(books: ClearingBooks, option: Instrument) -> bool:
     """A settlement that only an action holds up takes no auction or bust after the delay."""
     is_over = option.expiry_ts_ns + precedence.delay_ns(books) <= books.now_ns
     has_price = ("expiry", option.instrument_id) not in books.price_waits
     return is_over and has_price and bool(precedence.waiting(books, [option]))
 
 
-def _fix(books: Books, option: Instrument, *, is_provisional: bool) -> None:
+def _fix(books: ClearingBooks, option: Instrument, *, is_provisional: bool) -> None:
     (option,) = precedence.as_adjusted(books, [option])
     terms = option.option.strike_price, option.contract_multiplier
     source = _source(books, option, option.option.underlying_id, terms)
@@ -121,7 +125,9 @@ def _fix(books: Books, option: Instrument, *, is_provisional: bool) -> None:
     _store(books, option.instrument_id, source)
 
 
-def _source(books: Books, option: Instrument, key: int, terms: tuple[int, int]) -> FixingSource:
+def _source(
+    books: ClearingBooks, option: Instrument, key: int, terms: tuple[int, int]
+) -> FixingSource:
     market, given = books.market, given_price(books, key)
     source = FixingSource(
         underlying=key,
@@ -145,7 +151,7 @@ def _share_of(option: Instrument, source: FixingSource) -> int:
     return option.option.underlying_id if source.strike else source.underlying
 
 
-def _at_stake(books: Books, option: Instrument, source: FixingSource) -> int:
+def _at_stake(books: ClearingBooks, option: Instrument, source: FixingSource) -> int:
     """The quantity of a share on which an option's expiry pays."""
     share = books.market.instruments[_share_of(option, source)]
     size = contract_size(option, share) if source.strike else source.multiplier
@@ -153,7 +159,9 @@ def _at_stake(books: Books, option: Instrument, source: FixingSource) -> int:
     return ceil(valuation_price.open_interest(books, option) * size) if is_paid else 0
 
 
-def _takes_auction(books: Books, option: Instrument, source: FixingSource, price: int) -> bool:
+def _takes_auction(
+    books: ClearingBooks, option: Instrument, source: FixingSource, price: int
+) -> bool:
     """From rules version 11, a thin auction counts for nothing, and none beats a given price."""
     if not books.has_rules_11(option):
         return True
@@ -161,7 +169,7 @@ def _takes_auction(books: Books, option: Instrument, source: FixingSource, price
     return source.stated is not None and valuation_price.is_broad_auction(books, key, price, qty)
 
 
-def follow_close(books: Books, event: ClosingPrice, *, is_revised: bool) -> None:
+def follow_close(books: ClearingBooks, event: ClosingPrice, *, is_revised: bool) -> None:
     """Follow a closing auction during the delay, or a close that a bust or correction changed."""
     is_auction = event.source == ClosingPriceSource.CLOSING_AUCTION
     last_price = cache(partial(books.history.last_price, event.instrument_id))
@@ -184,7 +192,7 @@ def follow_close(books: Books, event: ClosingPrice, *, is_revised: bool) -> None
                 _store(books, key, source)
 
 
-def _take_auction(books: Books, option: Instrument, source: FixingSource) -> None:
+def _take_auction(books: ClearingBooks, option: Instrument, source: FixingSource) -> None:
     """The auction of an only share is in the option's present terms."""
     _store(books, key := option.instrument_id, source)
     if not source.extras:
@@ -195,7 +203,7 @@ def _take_auction(books: Books, option: Instrument, source: FixingSource) -> Non
         books.fixings.put(key, value.as_integer_ratio())
 
 
-def follow_revision(books: Books, event: TradeBusted | TradeCorrected) -> None:
+def follow_revision(books: ClearingBooks, event: TradeBusted | TradeCorrected) -> None:
     """Recalculate the options' expiry prices after a trade bust or correction."""
     wrong = event.former_price if isinstance(event, TradeCorrected) else event.price
     instruments = books.market.instruments
@@ -212,7 +220,7 @@ def follow_revision(books: Books, event: TradeBusted | TradeCorrected) -> None:
             _store(books, key, source)
 
 
-def _store(books: Books, key: int, source: FixingSource) -> None:
+def _store(books: ClearingBooks, key: int, source: FixingSource) -> None:
     """A contract's value above its strike outlasts an adjustment, unlike the price."""
     books.fixing_sources.put(key, source)
     if source.auction and not source.extras:
@@ -230,7 +238,7 @@ def _store(books: Books, key: int, source: FixingSource) -> None:
     books.fixings.put(key, (value / source.contracts).as_integer_ratio())
 
 
-def _checked_price(books: Books, option: Instrument, source: FixingSource) -> int:
+def _checked_price(books: ClearingBooks, option: Instrument, source: FixingSource) -> int:
     """The valuation price at expiry. If it cannot be trusted, note why the option waits."""
     is_stated = option.instrument_id in books.final_prices
     if source.valuation is None or source.anchor is None or is_stated:

@@ -6,13 +6,13 @@ from fractions import Fraction
 
 from exchange.model.market.instrument import Instrument
 from exchange.services.clearing.assets import corporate_actions, distributions
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import Leg
 
 _PAYING = frozenset({"cash_dividend", "special_dividend", *distributions.KINDS})
 
 
-def entitle(books: Books, share: Instrument, leg: Leg, sent_ns: int) -> bool:
+def entitle(books: ClearingBooks, share: Instrument, leg: Leg, sent_ns: int) -> bool:
     """Add the leg to the dividends and distributions since its order; False if there are none.
 
     Such an order is immediate or cancel, so it was filled when it was sent.

@@ -18,7 +18,7 @@ from exchange.services.clearing.assets import exercises, fixing, options, splits
 from exchange.services.clearing.assets.adjustment_method import is_occ, method_of
 from exchange.services.clearing.assets.options import displayed, intrinsic
 from exchange.services.clearing.books import fenced, valuation_price
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.settlement.fails import purchase
 
 _ROUNDING_MAX = Fraction(1, 100)
@@ -27,7 +27,7 @@ _LEAST_DIVIDEND = Fraction(25, 2)
 """In USD per contract, or per 100 shares if that was listed with fewer: the OCC's threshold."""
 
 
-class Exchange(NamedTuple):
+class ShareConsideration(NamedTuple):
     """What a corporate action gives for one share at `price`: `shares` and `cash`.
 
     All are in displayed units. A price of 0 = none.
@@ -48,7 +48,7 @@ class Exchange(NamedTuple):
         return (self.price - self.cash) / self.shares
 
 
-class Terms(NamedTuple):
+class AdjustedOptionTerms(NamedTuple):
     """An option's terms after a corporate action: multiplier, strike and mark.
 
     `contracts` is how many contracts replace one.
@@ -61,7 +61,9 @@ class Terms(NamedTuple):
     contracts: int = 1
 
 
-def adjust(books: Books, option: Instrument, underlying: Instrument, change: Exchange) -> None:
+def adjust(
+    books: ClearingBooks, option: Instrument, underlying: Instrument, change: ShareConsideration
+) -> None:
     """Change multiplier and strike. Writers pay holders for what the rounding takes."""
     if not books.has_risk_model(option):
         _adjust_under_rules_9(books, option, underlying, change.ratio)
@@ -94,16 +96,21 @@ def adjust(books: Books, option: Instrument, underlying: Instrument, change: Exc
         lost = max(lost, gain - intrinsic(adjusted, change.price_after) * size)
     is_exact = is_split and size == before * change.shares
     count = _contracts(books, option, change.shares, units) if is_exact else 1
-    change_terms(books, option, Terms(underlying, size // count, units, mark / ratio, count), lost)
+    change_terms(
+        books,
+        option,
+        AdjustedOptionTerms(underlying, size // count, units, mark / ratio, count),
+        lost,
+    )
 
 
-def largest_size(books: Books, option: Instrument) -> int:
+def largest_size(books: ClearingBooks, option: Instrument) -> int:
     """The highest multiplier that the engine accepts with the option's decimals."""
     fitting = CASH_SCALE * option.contract_multiplier // option.cash_scale
     return min(fitting, MULTIPLIER_MAX) if books.has_fences(option) else MULTIPLIER_MAX
 
 
-def _contracts(books: Books, option: Instrument, ratio: Fraction, strike: int) -> int:
+def _contracts(books: ClearingBooks, option: Instrument, ratio: Fraction, strike: int) -> int:
     """Into how many contracts of the former size a whole split divides one; else 1."""
     count, rest = divmod(ratio, 1)
     share = books.market.instruments[option.option.underlying_id]
@@ -115,7 +122,9 @@ def _contracts(books: Books, option: Instrument, ratio: Fraction, strike: int) -
     return count if fits and is_divided and is_listed else 1
 
 
-def change_terms(books: Books, option: Instrument, terms: Terms, lost: Fraction) -> None:
+def change_terms(
+    books: ClearingBooks, option: Instrument, terms: AdjustedOptionTerms, lost: Fraction
+) -> None:
     """Book and queue new terms. Writers pay `lost` for each of the former contracts."""
     before, size = option.contract_multiplier, terms.size * terms.contracts
     is_known = fixing.known_value(books, option) is not None
@@ -138,14 +147,14 @@ def change_terms(books: Books, option: Instrument, terms: Terms, lost: Fraction)
     _send(books, option, terms)
 
 
-def own_price(books: Books, option: Instrument) -> int:
+def own_price(books: ClearingBooks, option: Instrument) -> int:
     """The valuation price without its floor: the underlying may have been adjusted already."""
     key, mark = option.instrument_id, books.market.mark(option)
     supplied = books.market.supplied.get(key) if books.has_rules_11(option) else None
     return (supplied.mark.mark_price if supplied else 0) or books.market.held_mark(key) or mark
 
 
-def follow_revision(books: Books, event: TradeBusted | TradeCorrected) -> None:
+def follow_revision(books: ClearingBooks, event: TradeBusted | TradeCorrected) -> None:
     """Return what writers have paid on contracts that a bust or correction takes back."""
     keys = sorted(key for key in books.equalised if key[0] == event.instrument_id)
     trade = books.history.trade(event.trade_id) if keys else None
@@ -159,7 +168,7 @@ def follow_revision(books: Books, event: TradeBusted | TradeCorrected) -> None:
         books.pay("equalisation", option.symbol, option.currency, amounts)
 
 
-def is_below_threshold(books: Books, option: Instrument, dividend: int) -> bool:
+def is_below_threshold(books: ClearingBooks, option: Instrument, dividend: int) -> bool:
     """Whether the OCC would leave an option as it is after a special dividend."""
     share = books.market.instruments[option.option.underlying_id]
     listed = books.market.terms(option.instrument_id, "last_trade", 0).contract_multiplier
@@ -167,26 +176,28 @@ def is_below_threshold(books: Books, option: Instrument, dividend: int) -> bool:
     return is_small and option.currency == "USD" and is_occ(books, share)
 
 
-def must_stay_covered(books: Books, option: Instrument) -> bool:
+def must_stay_covered(books: ClearingBooks, option: Instrument) -> bool:
     """Whether a cash account has written a call, which so cannot come to deliver more shares."""
     is_call = option.option.option_type == OptionType.CALL
     return is_call and books.has_fences(option) and bool(exercises.cash_writers(books, option))
 
 
-def lower_strike(books: Books, option: Instrument, dividend: int) -> bool:
+def lower_strike(books: ClearingBooks, option: Instrument, dividend: int) -> bool:
     """Take a special dividend off the strike, so that cover stays whole. False if not done."""
     strike = option.option.strike_price - round(Fraction(dividend * 10**option.price_decimals, ONE))
     if strike < 1 or not books.has_risk_model(option):
         return False
     underlying = books.market.instruments[option.option.underlying_id]
-    terms = Terms(underlying, option.contract_multiplier, strike, Fraction(0))  # its price stays
+    terms = AdjustedOptionTerms(
+        underlying, option.contract_multiplier, strike, Fraction(0)
+    )  # its price stays
     fixing.follow_adjustment(books, option, underlying, (terms.size, strike), Fraction(0))
     _send(books, option, terms)
     return True
 
 
 def _changed_deliverable(
-    books: Books, option: Instrument, change: Exchange, most: int
+    books: ClearingBooks, option: Instrument, change: ShareConsideration, most: int
 ) -> tuple[int, Fraction] | None:
     """Multiplier and strike if the contract delivers what its shares became, for the same sum.
 
@@ -205,7 +216,7 @@ def _changed_deliverable(
     return (size, to_pay / size) if to_pay > 0 or is_covered else None
 
 
-def rounded_strike(books: Books, option: Instrument, strike: Fraction, size: int) -> int:
+def rounded_strike(books: ClearingBooks, option: Instrument, strike: Fraction, size: int) -> int:
     """To the nearest minor unit, or down if a cash account could not pay for rounding it up."""
     if strike <= 0:
         return option.tick_size
@@ -223,7 +234,7 @@ def rounded_strike(books: Books, option: Instrument, strike: Fraction, size: int
     return max(round(chosen * Fraction(10**option.price_decimals)), 1)
 
 
-def close_out(books: Books, option: Instrument, price: Fraction) -> None:
+def close_out(books: ClearingBooks, option: Instrument, price: Fraction) -> None:
     """No share is left that the option's shard can deliver: writers buy the contracts back.
 
     Of an expired option, those that are abandoned lapse.
@@ -244,22 +255,26 @@ def close_out(books: Books, option: Instrument, price: Fraction) -> None:
 
 
 def _adjust_under_rules_9(
-    books: Books, option: Instrument, underlying: Instrument, ratio: Fraction
+    books: ClearingBooks, option: Instrument, underlying: Instrument, ratio: Fraction
 ) -> None:
     """What release 0.2.0 paid and sent, which a replay of its log must repeat."""
     exact = option.contract_multiplier * ratio
     size = min(max(int(exact), 1), MULTIPLIER_MAX)
     _equalise(books, option, books.market.unit_value(option) * (1 - size / exact))
     strike = max(round(option.option.strike_price / ratio), 1)
-    _send(books, option, Terms(underlying, size, strike, books.market.mark(option) / ratio))
+    _send(
+        books,
+        option,
+        AdjustedOptionTerms(underlying, size, strike, books.market.mark(option) / ratio),
+    )
 
 
-def _equalise(books: Books, option: Instrument, per_unit: Fraction) -> None:
+def _equalise(books: ClearingBooks, option: Instrument, per_unit: Fraction) -> None:
     amounts = {account: qty * per_unit for account, qty in books.holders(option).items()}
     books.pay("equalisation", option.symbol, option.currency, amounts)
 
 
-def _send(books: Books, option: Instrument, terms: Terms) -> None:
+def _send(books: ClearingBooks, option: Instrument, terms: AdjustedOptionTerms) -> None:
     tick = option.tick_size
     price = max(round(terms.mark / tick), 1) * tick if terms.mark else 0
     books.command(
@@ -275,7 +290,9 @@ def _send(books: Books, option: Instrument, terms: Terms) -> None:
         _book_terms(books, option, terms, price)
 
 
-def _book_terms(books: Books, option: Instrument, terms: Terms, price: int) -> None:
+def _book_terms(
+    books: ClearingBooks, option: Instrument, terms: AdjustedOptionTerms, price: int
+) -> None:
     market, key, (underlying, size, strike, _, count) = books.market, option.instrument_id, terms
     contract = replace(option.option, underlying_id=underlying.instrument_id, strike_price=strike)
     adjusted = replace(option, option=contract, contract_multiplier=size)

@@ -14,7 +14,7 @@ from exchange.model.notation.price_scale import PriceScale
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import apportion, text, unit_of
 from exchange.services.clearing.assets import deliverables, exercises
-from exchange.services.clearing.books.ledger import Books, Plan
+from exchange.services.clearing.books.open_state import ClearingBooks, Plan
 from exchange.services.clearing.books.records import Leg
 from exchange.services.clearing.calendars import date_at
 from exchange.services.clearing.settlement.fails import purchase
@@ -25,13 +25,13 @@ def displayed(instrument: Instrument, price: int) -> Fraction:
     return Fraction(PriceScale.of(instrument).text(price))
 
 
-def written_on(books: Books, underlying: Instrument) -> list[Instrument]:
+def written_on(books: ClearingBooks, underlying: Instrument) -> list[Instrument]:
     """The live options that deliver an instrument, alone or with others."""
     live = (books.market.instruments[key] for key in sorted(books.expiries))
     return [one for one in live if underlying.instrument_id in books.market.delivered(one)]
 
 
-def exercise(books: Books, request: pb.ExerciseOptionRequest) -> Plan:
+def exercise(books: ClearingBooks, request: pb.ExerciseOptionRequest) -> Plan:
     """Check a holder's exercise or contrary instruction."""
     option = books.market.instrument(request.symbol)
     account = books.market.account(request.member, request.account)
@@ -78,7 +78,7 @@ def exercise(books: Books, request: pb.ExerciseOptionRequest) -> Plan:
     return apply
 
 
-def expire(books: Books, option: Instrument, spot: Fraction | None = None) -> None:
+def expire(books: ClearingBooks, option: Instrument, spot: Fraction | None = None) -> None:
     """Exercise what is in the money and not abandoned; the rest lapses, as rights always do."""
     if spot is None:
         spot = spot_of(books, option, at_expiry=True)
@@ -92,20 +92,20 @@ def expire(books: Books, option: Instrument, spot: Fraction | None = None) -> No
     forget(books, option)
 
 
-def to_exercise(books: Books, option: Instrument) -> Counter[int]:
+def to_exercise(books: ClearingBooks, option: Instrument) -> Counter[int]:
     """The long contracts that are not abandoned, and as negative numbers their assignment."""
     key = option.instrument_id
     longs = {a: q - books.abandoned.get((key, a), 0) for a, q in books.holders(option).items()}
     return _assigned(books, option, {account: qty for account, qty in longs.items() if qty > 0})
 
 
-def gain_at_expiry(books: Books, option: Instrument) -> Fraction:
+def gain_at_expiry(books: ClearingBooks, option: Instrument) -> Fraction:
     """By how much an expired option is in the money; negative if it is not."""
     spot = spot_of(books, option, at_expiry=True)
     return Fraction(0) if spot is None else _gain(option, spot)
 
 
-def forget(books: Books, option: Instrument) -> None:
+def forget(books: ClearingBooks, option: Instrument) -> None:
     """Drop what was kept for the expiry of an option that has ended."""
     books.abandoned.drop(*(pair for pair in books.abandoned if pair[0] == option.instrument_id))
     books.price_waits.drop(("expiry", option.instrument_id))
@@ -115,7 +115,7 @@ def forget(books: Books, option: Instrument) -> None:
     books.equalised.drop(*(pair for pair in books.equalised if pair[0] == option.instrument_id))
 
 
-def is_right(books: Books, option: Instrument) -> bool:
+def is_right(books: ClearingBooks, option: Instrument) -> bool:
     """Whether a rights issue hands it out."""
     return any(
         (one.kind, one.acquirer) == ("rights", option.instrument_id) and one.status != "canceled"
@@ -123,7 +123,7 @@ def is_right(books: Books, option: Instrument) -> bool:
     )
 
 
-def fixed_price(books: Books, option: Instrument) -> Fraction:
+def fixed_price(books: ClearingBooks, option: Instrument) -> Fraction:
     """The price that was fixed at expiry, in the option's present terms."""
     source = books.fixing_sources.get(key := option.instrument_id)
     paid = Fraction(*source.equalised) if source else 0
@@ -131,7 +131,9 @@ def fixed_price(books: Books, option: Instrument) -> Fraction:
     return displayed(option, option.option.strike_price) + above
 
 
-def spot_of(books: Books, option: Instrument, *, at_expiry: bool = False) -> Fraction | None:
+def spot_of(
+    books: ClearingBooks, option: Instrument, *, at_expiry: bool = False
+) -> Fraction | None:
     """The displayed price of what it delivers, per share; None if the underlying has none."""
     key = option.option.underlying_id
     own = at_expiry and books.final_prices.get(option.instrument_id)
@@ -143,17 +145,17 @@ def spot_of(books: Books, option: Instrument, *, at_expiry: bool = False) -> Fra
     return displayed(books.market.instruments[key], price) + extras if price else None
 
 
-def given_price(books: Books, key: int) -> int:
+def given_price(books: ClearingBooks, key: int) -> int:
     """An underlying's final or supplied price, which takes precedence over its trades; else 0."""
     supplied = books.market.supplied.get(key)
     return _final_price(books, key) or (supplied.mark.mark_price if supplied else 0)
 
 
-def _final_price(books: Books, key: int) -> int:
+def _final_price(books: ClearingBooks, key: int) -> int:
     return books.final_prices.get(key, 0) if books.expiries.get(key, 0) <= books.now_ns else 0
 
 
-def _pays_cash(books: Books, option: Instrument) -> bool:
+def _pays_cash(books: ClearingBooks, option: Instrument) -> bool:
     asset = books.market.instruments[option.option.underlying_id]
     return (
         books.rules.of(option).cash_settled
@@ -172,7 +174,7 @@ def _gain(option: Instrument, spot: Fraction) -> Fraction:
     return above if option.option.option_type == OptionType.CALL else -above
 
 
-def _assigned(books: Books, option: Instrument, longs: Mapping[int, int]) -> Counter[int]:
+def _assigned(books: ClearingBooks, option: Instrument, longs: Mapping[int, int]) -> Counter[int]:
     """Assign writers pro rata. Contracts that were deposited have their writer outside."""
     writers = {account: -qty for account, qty in books.holders(option).items() if qty < 0}
     contracts = Counter(longs)
@@ -181,7 +183,7 @@ def _assigned(books: Books, option: Instrument, longs: Mapping[int, int]) -> Cou
 
 
 def _exercise(
-    books: Books, option: Instrument, contracts: Counter[int], spot: Fraction | None
+    books: ClearingBooks, option: Instrument, contracts: Counter[int], spot: Fraction | None
 ) -> None:
     asset = books.market.instruments[option.option.underlying_id]
     size = exercises.contract_size(option, asset)

@@ -17,7 +17,7 @@ from exchange.model.money.transfer import LEGS_MAX
 from exchange.services.clearing.amounts import unit_of
 from exchange.services.clearing.books import shard_cash
 from exchange.services.clearing.books.engine_model import EngineModel
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import Leg
 
 _ACCOUNTS_PER_COMMAND = LEGS_MAX // 4
@@ -26,7 +26,7 @@ _USUAL_RATE_BP = 2500
 
 
 def deliver(
-    books: Books,
+    books: ClearingBooks,
     label: tuple[str, str],
     legs: Sequence[Leg],
     new: Instrument,
@@ -63,7 +63,7 @@ def deliver(
 
 
 def _funds(
-    books: Books,
+    books: ClearingBooks,
     new: Instrument,
     delivered: Mapping[int, int],
     cash_due: Mapping[int, Fraction],
@@ -96,7 +96,9 @@ def _funds(
     return found
 
 
-def _positions(books: Books, currency: str, accounts: list[int]) -> dict[int, dict[int, int]]:
+def _positions(
+    books: ClearingBooks, currency: str, accounts: list[int]
+) -> dict[int, dict[int, int]]:
     """What stays on the event's shard, by account and instrument. Perpetuals stand apart."""
     found: dict[int, dict[int, int]] = {account: {} for account in accounts}
     for (account, unit), qty in books.totals(accounts).items() if accounts else ():
@@ -109,7 +111,7 @@ def _positions(books: Books, currency: str, accounts: list[int]) -> dict[int, di
 
 
 def _equity(
-    books: Books, model: EngineModel, balance: tuple[int, str], held: dict[int, int]
+    books: ClearingBooks, model: EngineModel, balance: tuple[int, str], held: dict[int, int]
 ) -> int:
     (account, currency), shard = balance, books.event_shard
     equity = shard_cash.free_on(books, shard, account, currency)
@@ -122,7 +124,9 @@ def _equity(
     return equity
 
 
-def _paid_in_full(books: Books, model: EngineModel, account: int, held: dict[int, int]) -> int:
+def _paid_in_full(
+    books: ClearingBooks, model: EngineModel, account: int, held: dict[int, int]
+) -> int:
     """The value of long positions. Others count what their margin would carry at the usual rate."""
     value, others = 0, {}
     for key, qty in held.items():
@@ -134,7 +138,7 @@ def _paid_in_full(books: Books, model: EngineModel, account: int, held: dict[int
     return value + _margin(books, model, account, others) * 10_000 // _USUAL_RATE_BP
 
 
-def _margin(books: Books, model: EngineModel, account: int, held: dict[int, int]) -> int:
+def _margin(books: ClearingBooks, model: EngineModel, account: int, held: dict[int, int]) -> int:
     groups: defaultdict[int, dict[int, int]] = defaultdict(dict)
     for key, qty in held.items():
         groups[model.group(key)][key] = qty

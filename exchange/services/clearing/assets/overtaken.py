@@ -14,15 +14,15 @@ from fractions import Fraction
 
 from exchange.model.market.instrument import Instrument
 from exchange.services.clearing.amounts import unit_of, value_at
-from exchange.services.clearing.books.ledger import ALREADY_MOVED, Books
 from exchange.services.clearing.books.lots import note_fraction
+from exchange.services.clearing.books.open_state import ALREADY_MOVED, ClearingBooks
 from exchange.services.clearing.books.records import Leg
 
 Targets = dict[int, tuple[int, int]]
 """The shares and the cash that each account must have after a split."""
 
 
-def note_split(books: Books, instrument: Instrument, ratio: Fraction) -> Targets:
+def note_split(books: ClearingBooks, instrument: Instrument, ratio: Fraction) -> Targets:
     """Call it once the lots are converted, and before the positions and the mark are."""
     if not books.has_rules_11(instrument):
         return {}
@@ -43,7 +43,7 @@ def note_split(books: Books, instrument: Instrument, ratio: Fraction) -> Targets
     return targets
 
 
-def make_up(books: Books, instrument: Instrument, targets: Targets) -> None:
+def make_up(books: ClearingBooks, instrument: Instrument, targets: Targets) -> None:
     """Book and queue what the engine's split has left out."""
     unit, currency = unit_of(instrument), instrument.currency
     detail = f"{instrument.symbol} in delivery"

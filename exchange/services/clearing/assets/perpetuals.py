@@ -14,7 +14,7 @@ from exchange.model.money.risk_event import PositionAdjusted, VariationSettled
 from exchange.services.clearing.accounting import pools
 from exchange.services.clearing.amounts import value_at
 from exchange.services.clearing.books import insured_losses
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 
 PAYMENTS = {cause.value: cause.name.lower().replace("_", " ") for cause in PaymentCause}
 """The journal kind of each cause."""
@@ -27,7 +27,7 @@ class MarginPools:
     Trades are counted where they are cleared.
     """
 
-    def __init__(self, books: Books) -> None:
+    def __init__(self, books: ClearingBooks) -> None:
         self._books = books
         self._is_funds_turn = False
         self._pool_owner = 0

@@ -10,18 +10,18 @@ from msgspec.structs import replace
 
 from exchange.model.market.instrument import Instrument
 from exchange.model.units import NS_PER_S
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Action
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import CorporateActionRecord
 from exchange.services.clearing.calendars import date_at
 
 
-def rank(books: Books, action: Action) -> tuple[str, int]:
+def rank(books: ClearingBooks, action: CorporateActionRecord) -> tuple[str, int]:
     """Actions go by ex-date, and on one day in the order of their announcement."""
     is_dated = books.has_rules_11(books.market.instruments[action.instrument])
     return action.ex_date if is_dated else "", action.id
 
 
-def action_waits(books: Books, action: Action) -> bool:
+def action_waits(books: ClearingBooks, action: CorporateActionRecord) -> bool:
     """Whether an earlier action or expiry on one of its shares is still to be booked."""
     if not books.has_rules_11(books.market.instruments[action.instrument]):
         return False
@@ -36,7 +36,7 @@ def action_waits(books: Books, action: Action) -> bool:
     )
 
 
-def waiting(books: Books, options: list[Instrument]) -> set[int]:
+def waiting(books: ClearingBooks, options: list[Instrument]) -> set[int]:
     """The options whose terms or price an action before their settlement has yet to change."""
     if not options:
         return set()
@@ -57,17 +57,17 @@ def waiting(books: Books, options: list[Instrument]) -> set[int]:
     return {one.instrument_id for one in options if waits(one) and books.has_rules_11(one)}
 
 
-def held_expiries(books: Books) -> set[int]:
+def held_expiries(books: ClearingBooks) -> set[int]:
     """The expired options that wait. Their share can still be split during the delay."""
     return waiting(books, [books.market.instruments[key] for key in books.fixing_sources])
 
 
-def delay_ns(books: Books) -> int:
+def delay_ns(books: ClearingBooks) -> int:
     """From an expiry to its settlement."""
     return books.rules.expiry_delay_minutes * 60 * NS_PER_S
 
 
-def as_adjusted(books: Books, options: list[Instrument]) -> list[Instrument]:
+def as_adjusted(books: ClearingBooks, options: list[Instrument]) -> list[Instrument]:
     """Options with the terms that their queued adjustments will give them."""
     found = {one.instrument_id: one for one in options}
     queued = (
@@ -81,7 +81,7 @@ def as_adjusted(books: Books, options: list[Instrument]) -> list[Instrument]:
     return list(found.values())
 
 
-def _late_options(books: Books) -> list[Instrument]:
+def _late_options(books: ClearingBooks) -> list[Instrument]:
     """The options whose price or settlement is overdue, unless an operator must state it."""
     instruments, due_ns = books.market.instruments, books.now_ns - delay_ns(books)
     return [
@@ -92,7 +92,7 @@ def _late_options(books: Books) -> list[Instrument]:
     ]
 
 
-def _unapplied(books: Books) -> list[Action]:
+def _unapplied(books: ClearingBooks) -> list[CorporateActionRecord]:
     return [
         one
         for one in books.actions.values()
@@ -100,7 +100,7 @@ def _unapplied(books: Books) -> list[Action]:
     ]
 
 
-def _last_day(books: Books, option: Instrument) -> str:
+def _last_day(books: ClearingBooks, option: Instrument) -> str:
     """The date of its next step: the fixing of its price, or else its settlement."""
     source = books.fixing_sources.get(option.instrument_id)
     delay = delay_ns(books) if source and not source.is_provisional else 0

@@ -11,13 +11,13 @@ from exchange.model.money.risk import POSITION_MAX
 from exchange.model.units import PRICE_MAX
 from exchange.services.clearing.amounts import unit_of, value_at
 from exchange.services.clearing.books import fenced, valuation_price
-from exchange.services.clearing.books.ledger import Books
 from exchange.services.clearing.books.lots import note_conversion, note_fraction
-from exchange.services.clearing.books.records import Effect, House, Leg
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import HouseAccount, Leg, QueuedCommand
 from exchange.services.clearing.settlement.netting import transform
 
 
-def is_in_range(books: Books, share: Instrument, ratio: Fraction) -> bool:
+def is_in_range(books: ClearingBooks, share: Instrument, ratio: Fraction) -> bool:
     """Whether the share has a price, and the engine will accept the new prices and positions."""
     prices = [books.market.mark(share), *filter(None, [share.reference_price])]
     if not all(share.tick_size <= price / ratio <= PRICE_MAX for price in prices):
@@ -25,7 +25,7 @@ def is_in_range(books: Books, share: Instrument, ratio: Fraction) -> bool:
     return all(abs(qty) * ratio <= POSITION_MAX for qty in books.holders(share).values())
 
 
-def convert_records(books: Books, instrument: Instrument, ratio: Fraction) -> None:
+def convert_records(books: ClearingBooks, instrument: Instrument, ratio: Fraction) -> None:
     """Convert lots and obligations, before the positions. Earlier trades become final."""
     unit = unit_of(instrument)
     books.splits.put((instrument.instrument_id, books.head.last_trade), 1)
@@ -34,7 +34,7 @@ def convert_records(books: Books, instrument: Instrument, ratio: Fraction) -> No
     transform(books, instrument, instrument, ratio)
 
 
-def multiply(books: Books, option: Instrument, count: int) -> None:
+def multiply(books: ClearingBooks, option: Instrument, count: int) -> None:
     """Make `count` contracts of each one, and of each that is abandoned."""
     key, reason = option.instrument_id, f"split of {option.symbol}"
     split = books.command("split", reason, instrument=key, ratio=(count, 1))
@@ -47,7 +47,7 @@ def multiply(books: Books, option: Instrument, count: int) -> None:
         books.abandoned.put(pair, books.abandoned[pair] * count)
 
 
-def book(books: Books, share: Instrument, ratio: Fraction, reason: str) -> list[Leg]:
+def book(books: ClearingBooks, share: Instrument, ratio: Fraction, reason: str) -> list[Leg]:
     """Convert holdings and prices. Returns the legs that the engine's split is to make."""
     unit, currency, tick = unit_of(share), share.currency, share.tick_size
     price = valuation_price.price_of(books, share)
@@ -67,11 +67,11 @@ def book(books: Books, share: Instrument, ratio: Fraction, reason: str) -> list[
             note_fraction(books, account, unit, paid)
             residue += exact - paid
     if residue:
-        books.record("cash in lieu", "rounding", Leg(House.ROUNDING, currency, residue))
+        books.record("cash in lieu", "rounding", Leg(HouseAccount.ROUNDING, currency, residue))
     return legs
 
 
-def square(books: Books, split: Effect, moved: Iterable[Leg]) -> None:
+def square(books: ClearingBooks, split: QueuedCommand, moved: Iterable[Leg]) -> None:
     """Queue what the books show beyond what the engine has `moved`, which does not round cash."""
     rest: Counter[tuple[int, str]] = Counter()
     for leg in split.legs:

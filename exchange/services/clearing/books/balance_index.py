@@ -8,7 +8,7 @@ from itertools import chain
 
 import sqlalchemy as sa
 
-from exchange.services.clearing.books.stored import Stored
+from exchange.services.clearing.books.stored import TrackedTable
 
 Key = tuple[int, str]
 """Account and unit."""
@@ -50,7 +50,7 @@ class BalanceIndex:
                 self.note(key)
 
 
-class StoredBalances(Stored[Key, int]):
+class StoredBalances(TrackedTable[Key, int]):
     """A stored table of clearing's balances that keeps a `BalanceIndex` up to date."""
 
     def __init__(self, db: sa.Connection, kind: str, index: BalanceIndex) -> None:

@@ -12,28 +12,28 @@ import sqlalchemy as sa
 
 from exchange.model.units import NS_PER_S
 from exchange.services.clearing.books.tables import JOURNAL, TRADES
-from exchange.services.runtime.cold.lists import Grouped, NewChunk, Ranked
-from exchange.services.runtime.cold.mover import Mover
+from exchange.services.runtime.cold.lists import GroupedColdList, NewChunk, RankedColdList
+from exchange.services.runtime.cold.mover import ColdMover
 from exchange.services.runtime.state import bulk
 
 STEP_ROWS = 16_384
 
-ALL_TRADES = Ranked("trades", 10, day=2)
-ACCOUNT_TRADES = Grouped("account trades", day=2)
-INSTRUMENT_TRADES = Grouped("instrument trades")
+ALL_TRADES = RankedColdList("trades", 10, day=2)
+ACCOUNT_TRADES = GroupedColdList("account trades", day=2)
+INSTRUMENT_TRADES = GroupedColdList("instrument trades")
 """Only the number, price, quantity and status."""
-TRADE_NUMBERS = Ranked("trade numbers", 12)
+TRADE_NUMBERS = RankedColdList("trade numbers", 12)
 """The id and number of each trade whose two differ."""
 
-ALL_ENTRIES = Ranked("journal", 10, day=2)
-ACCOUNT_ENTRIES = Grouped("account journal", day=2)
-COSTS = Grouped("costs")
+ALL_ENTRIES = RankedColdList("journal", 10, day=2)
+ACCOUNT_ENTRIES = GroupedColdList("account journal", day=2)
+COSTS = GroupedColdList("costs")
 """For each unit, the ids of some journal rows that give it a cost."""
 
 Rows = list[sa.Row[Any]]
 
 
-async def move_old(mover: Mover, before_ns: int) -> None:
+async def move_old(mover: ColdMover, before_ns: int) -> None:
     """Move the trades from before a time, and the journal from before its date."""
     day = datetime.fromtimestamp(before_ns // NS_PER_S, UTC).date().isoformat()
     await _move(mover, TRADES.select(), lambda row: row.ts_ns < before_ns, _of_trades)
@@ -42,7 +42,7 @@ async def move_old(mover: Mover, before_ns: int) -> None:
 
 
 async def _move(
-    mover: Mover,
+    mover: ColdMover,
     query: sa.Select[Any],
     is_old: Callable[[sa.Row[Any]], bool],
     pack: Callable[[Rows], Iterator[NewChunk]],

@@ -18,7 +18,7 @@ from exchange.model.money.perpetual import MarginMode
 from exchange.model.store.namespaces import CLEARING_DUE
 from exchange.services.clearing.amounts import text, value_at
 from exchange.services.clearing.books import future_costs
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import Leg
 from exchange.services.clearing.books.shard_events import book_id, listing, note_margin
 from exchange.services.clearing.books.valuation_price import set_anchor
@@ -30,7 +30,7 @@ Amounts = Mapping[tuple[int, str], int]
 Sides = dict[tuple[int, int, int], tuple[int, int]]
 
 
-def compare(books: Books, engines: Mapping[int, Engine]) -> pb.VerifyClearingResponse:
+def compare(books: ClearingBooks, engines: Mapping[int, Engine]) -> pb.VerifyClearingResponse:
     """Every difference from the shards' engines, which must have applied the same events."""
     ours = Counter(books.totals())
     for effect in books.effects.values():
@@ -63,7 +63,7 @@ def compare(books: Books, engines: Mapping[int, Engine]) -> pb.VerifyClearingRes
     return result
 
 
-def _pools_in_engines(books: Books) -> tuple[Amounts, Mapping[tuple[int, int], int]]:
+def _pools_in_engines(books: ClearingBooks) -> tuple[Amounts, Mapping[tuple[int, int], int]]:
     """`in_perpetuals` and `perpetual_costs`, without what a default has booked ahead."""
     market, margins, costs = (
         books.market,
@@ -83,13 +83,13 @@ def _pools_in_engines(books: Books) -> tuple[Amounts, Mapping[tuple[int, int], i
     return margins, costs
 
 
-def _known(books: Books, costs: Mapping[tuple[int, int], int]) -> Amounts:
+def _known(books: ClearingBooks, costs: Mapping[tuple[int, int], int]) -> Amounts:
     """Without the futures that are unread, or on their way to another shard."""
     moving = {unit for _, unit in books.in_transit}.union(f"#{x}" for x in books.unread_futures)
     return {key: cost for key, cost in _by_unit(costs).items() if key[1] not in moving}
 
 
-def _shard_breaks(books: Books, shard: int, engine: Engine) -> Iterator[pb.ClearingBreak]:
+def _shard_breaks(books: ClearingBooks, shard: int, engine: Engine) -> Iterator[pb.ClearingBreak]:
     if books.head.knows_shard_cash:
         ours = {key[1:]: cash for key, cash in books.shard_cash.items() if key[0] == shard}
         theirs = {(account, asset): cash for account, asset, cash in engine.cash()}
@@ -100,7 +100,9 @@ def _by_unit(costs: Mapping[tuple[int, int], int]) -> Amounts:
     return {(account, f"#{key}"): cost for (account, key), cost in costs.items()}
 
 
-def _breaks(books: Books, field: str, ours: Amounts, theirs: Amounts) -> Iterator[pb.ClearingBreak]:
+def _breaks(
+    books: ClearingBooks, field: str, ours: Amounts, theirs: Amounts
+) -> Iterator[pb.ClearingBreak]:
     market = books.market
     for account, unit in sorted({*ours, *theirs}):
         both = ours.get((account, unit), 0), theirs.get((account, unit), 0)
@@ -111,7 +113,7 @@ def _breaks(books: Books, field: str, ours: Amounts, theirs: Amounts) -> Iterato
 
 
 def _perpetuals(
-    books: Books, engines: Mapping[int, Engine]
+    books: ClearingBooks, engines: Mapping[int, Engine]
 ) -> tuple[Amounts, Mapping[tuple[int, int], int]]:
     """The engines' `in_perpetuals` and `perpetual_costs`."""
     margins, costs = Counter[tuple[int, str]](), Counter[tuple[int, int]]()
@@ -124,7 +126,7 @@ def _perpetuals(
     return margins, costs
 
 
-def _sides(books: Books, engines: Mapping[int, Engine]) -> Sides:
+def _sides(books: ClearingBooks, engines: Mapping[int, Engine]) -> Sides:
     """The engines' `position_sides`."""
     return {
         (account.account_id, book_id(books, shard, x.instrument_id), x.position_side): (
@@ -139,7 +141,7 @@ def _sides(books: Books, engines: Mapping[int, Engine]) -> Sides:
     }
 
 
-def _side_breaks(books: Books, engines: Mapping[int, Engine]) -> Iterator[pb.ClearingBreak]:
+def _side_breaks(books: ClearingBooks, engines: Mapping[int, Engine]) -> Iterator[pb.ClearingBreak]:
     """Without the accounts whose hand-over a default has booked ahead."""
     ahead = {account for case in books.default_cases.values() for account in case.margins_ahead}
     both = dict(books.position_sides.items()), _sides(books, engines)
@@ -157,7 +159,7 @@ def _side_breaks(books: Books, engines: Mapping[int, Engine]) -> Iterator[pb.Cle
             yield found
 
 
-def open_from(books: Books, engine: Engine, shard: int) -> None:
+def open_from(books: ClearingBooks, engine: Engine, shard: int) -> None:
     """Add the balances of a shard that the books do not have yet, all taken as settled."""
     market = books.market
     if not books.head.date:
@@ -211,7 +213,7 @@ def open_from(books: Books, engine: Engine, shard: int) -> None:
     read_futures(books, {shard: engine})
 
 
-def read_futures(books: Books, engines: Mapping[int, Engine]) -> None:
+def read_futures(books: ClearingBooks, engines: Mapping[int, Engine]) -> None:
     """Take futures' costs and perpetuals' margin modes from engines with the same events."""
     books.future_costs.drop(*(x for x in books.future_costs if books.shard_of(x[1]) in engines))
     for account, key, cost in future_costs.in_engines(books, engines):
@@ -225,7 +227,7 @@ def read_futures(books: Books, engines: Mapping[int, Engine]) -> None:
     books.unread_futures.drop(*(x for x in books.unread_futures if books.shard_of(x) in engines))
 
 
-def read_shards(books: Books, engines: Mapping[int, Engine]) -> None:
+def read_shards(books: ClearingBooks, engines: Mapping[int, Engine]) -> None:
     """Take some shards' own balances from engines that have applied the same events."""
     for table in books.shard_cash, books.shard_margins:
         table.drop(*(key for key in table if key[0] in engines))
@@ -236,7 +238,7 @@ def read_shards(books: Books, engines: Mapping[int, Engine]) -> None:
             books.shard_margins.add((shard, *balance), amount)
 
 
-def _balances(books: Books, shard: int, engine: Engine) -> list[tuple[Leg, int]]:
+def _balances(books: ClearingBooks, shard: int, engine: Engine) -> list[tuple[Leg, int]]:
     found = []
     for account in engine.accounts():
         if view := engine.portfolio(key := account.account_id):

@@ -4,23 +4,27 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from exchange.engine.reference.risk.margin_requirements.offsets import group_of, relief, weight_of
-from exchange.engine.reference.risk.margin_requirements.requirements import (
-    Leg,
-    Level,
+from exchange.engine.reference.risk.margin_requirements.offsets import (
+    margin_offset,
+    risk_group_of,
+    underlying_weight,
+)
+from exchange.engine.reference.risk.margin_requirements.position_margin import (
+    MarginLeg,
+    MarginLevel,
     has_own_margin,
-    outright,
+    outright_margin,
     own_margin,
 )
-from exchange.engine.reference.risk.prices.marks import quoted_mark
+from exchange.engine.reference.risk.prices.marks import valuation_price
 from exchange.engine.reference.state import Listing, State
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import AccountFlag, AccountLimits
 from exchange.services.clearing.amounts import value_at
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.valuation_price import add_listing, link_options
 
-_LEVEL = Level.MAINTENANCE
+_LEVEL = MarginLevel.MAINTENANCE
 
 
 class EngineModel:
@@ -29,7 +33,7 @@ class EngineModel:
     It sets up some instruments as a closed market, at the books' prices.
     """
 
-    def __init__(self, books: Books, instruments: Iterable[int]) -> None:
+    def __init__(self, books: ClearingBooks, instruments: Iterable[int]) -> None:
         self._books, self._state = books, State()
         for key in instruments:
             self._list(key)
@@ -45,7 +49,7 @@ class EngineModel:
 
     def mark(self, key: int) -> int:
         """The price at which the engine values an instrument without quotes; 0 = none."""
-        return quoted_mark(self._state.listings[key])
+        return valuation_price(self._state.listings[key])
 
     def unit_value(self, instrument: Instrument) -> int:
         """The cash value of one base unit at that price."""
@@ -53,7 +57,7 @@ class EngineModel:
 
     def group(self, key: int) -> int:
         """The instrument that names the risk group of another."""
-        return group_of(self._state.listings[key])
+        return risk_group_of(self._state.listings[key])
 
     def has_own_margin(self, key: int) -> bool:
         """Whether it is an option or has margin terms."""
@@ -69,7 +73,9 @@ class EngineModel:
             option = listings[key]
             if qty < 0 and option.is_call and (asset := option.underlying) and not asset.is_future:
                 number = asset.instrument.instrument_id
-                cover[number] = cover.get(number, 0) - qty * weight_of(option) // weight_of(asset)
+                cover[number] = cover.get(number, 0) - qty * underlying_weight(
+                    option
+                ) // underlying_weight(asset)
         covered, pledged = dict(positions), 0
         for key, needed in cover.items():
             accounts = self._books.market.accounts_of[member]
@@ -81,9 +87,9 @@ class EngineModel:
         return min(margin, max(self._margin(covered, rate_bp) - pledged, 0)) if pledged else margin
 
     def _margin(self, positions: Mapping[int, int], rate_bp: int) -> int:
-        def leg_of(listing: Listing) -> Leg:
-            qty, mark = positions.get(listing.instrument.instrument_id, 0), quoted_mark(listing)
-            return Leg(listing, qty, mark, qty * mark * listing.scale, 0, 0, 0, 0)
+        def leg_of(listing: Listing) -> MarginLeg:
+            qty, mark = positions.get(listing.instrument.instrument_id, 0), valuation_price(listing)
+            return MarginLeg(listing, qty, mark, qty * mark * listing.scale, 0, 0, 0, 0)
 
         legs = [leg_of(self._state.listings[key]) for key in sorted(positions)]
         has_terms = any((x.listing.underlying or x.listing).margin.has_requirement for x in legs)
@@ -95,7 +101,11 @@ class EngineModel:
         margin = sum(
             own_margin(limits, leg, _LEVEL)
             if has_own_margin(leg.listing)
-            else outright(limits, leg.listing, _LEVEL, abs(leg.value), abs(leg.position))
+            else outright_margin(limits, leg.listing, _LEVEL, abs(leg.value), abs(leg.position))
             for leg in legs
         )
-        return max(margin - relief(self._state, limits, own, leg_of, _LEVEL), 0) if own else margin
+        return (
+            max(margin - margin_offset(self._state, limits, own, leg_of, _LEVEL), 0)
+            if own
+            else margin
+        )

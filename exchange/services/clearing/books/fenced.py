@@ -17,18 +17,18 @@ from exchange.model.market.auction_event import ClosingPrice
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.margin import MarkChanged
 from exchange.model.money.valuation import ValuationChanged
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Effect, EngineView
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import EngineView, QueuedCommand
 from exchange.services.clearing.books.shard_events import book_id
 
 
-def can_wait(effect: Effect) -> bool:
+def can_wait(effect: QueuedCommand) -> bool:
     """Whether a refused command holds nothing up: no account waits for the marketdata service."""
     return bool(effect.error and effect.sequence) and effect.action == "merge_indices"
 
 
 @contextmanager
-def in_sequence(books: Books, *keys: int) -> Iterator[None]:
+def in_sequence(books: ClearingBooks, *keys: int) -> Iterator[None]:
     """The commands queued inside wait for earlier ones on these instruments. A key of 0 is none.
 
     Their cash moves on the shard of the first, which has the fence.
@@ -44,7 +44,7 @@ def in_sequence(books: Books, *keys: int) -> Iterator[None]:
 
 
 @contextmanager
-def ahead_of(books: Books, last_kept: int) -> Iterator[None]:
+def ahead_of(books: ClearingBooks, last_kept: int) -> Iterator[None]:
     """The commands queued inside go before those with a higher number than `last_kept`."""
     last_former = books.head.last_effect
     yield
@@ -56,7 +56,7 @@ def ahead_of(books: Books, last_kept: int) -> Iterator[None]:
         books.effects.put(key, effect).number = number
 
 
-def sendable(books: Books) -> list[tuple[str, Effect]]:
+def sendable(books: ClearingBooks) -> list[tuple[str, QueuedCommand]]:
     """The queue in order, without the refused commands and those in sequence behind them."""
     found, blocked = [], set[int]()
     for key, effect in sorted(books.effects.items(), key=lambda item: item[1].number):
@@ -67,7 +67,7 @@ def sendable(books: Books) -> list[tuple[str, Effect]]:
     return found
 
 
-def run_ahead(books: Books, share: Instrument, options: list[Instrument]) -> None:
+def run_ahead(books: ClearingBooks, share: Instrument, options: list[Instrument]) -> None:
     """From now on, the books set the terms and prices of a share and its options."""
     market = books.market
     for instrument in (share, *options):
@@ -77,12 +77,12 @@ def run_ahead(books: Books, share: Instrument, options: list[Instrument]) -> Non
         books.engine_views.put(key, view).share = share.instrument_id
 
 
-def is_ahead(books: Books, instrument: Instrument) -> bool:
+def is_ahead(books: ClearingBooks, instrument: Instrument) -> bool:
     """Whether the books set an instrument's terms and prices."""
     return instrument.instrument_id in books.engine_views
 
 
-def restate_prices(books: Books, key: int, price: int, factor: Fraction) -> None:
+def restate_prices(books: ClearingBooks, key: int, price: int, factor: Fraction) -> None:
     """Do what the engine will do on an ex-date: a new reference price, and a converted guard."""
     market = books.market
     market.instruments.put(key, replace(market.instruments[key], reference_price=price))
@@ -95,7 +95,7 @@ def restate_prices(books: Books, key: int, price: int, factor: Fraction) -> None
         market.valuations.put(key, replace(guard, price=price, low=low, high=high))
 
 
-def set_aside(books: Books, shard: int, event: Event) -> Event | None:
+def set_aside(books: ClearingBooks, shard: int, event: Event) -> Event | None:
     """What the books should apply of an event; None if it is out of date."""
     match event:
         case InstrumentChanged():
@@ -121,7 +121,7 @@ def set_aside(books: Books, shard: int, event: Event) -> Event | None:
     return None
 
 
-def catch_up(books: Books) -> None:
+def catch_up(books: ClearingBooks) -> None:
     """Follow the engine again where it has applied all commands."""
     if not books.engine_views:
         return
@@ -140,7 +140,7 @@ def catch_up(books: Books) -> None:
             market.supplied.drop(key)
 
 
-def retry_fenced(books: Books) -> None:
+def retry_fenced(books: ClearingBooks) -> None:
     """A fence has been lifted: queue again what one has refused, such as a defaulter's porting."""
     for key, effect in list(books.effects.items()):
         if effect.error and effect.was_fenced:

@@ -16,17 +16,17 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_event import PositionAdjusted, VariationSettled
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.services.clearing.amounts import unit_of, value_at
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.shard_events import book_id
 
 
-def is_dated(books: Books, instrument: Instrument) -> bool:
+def is_dated(books: ClearingBooks, instrument: Instrument) -> bool:
     """Whether it is a future, and no perpetual."""
     is_future = instrument.asset_class == AssetClass.FUTURE
     return is_future and instrument.instrument_id not in books.market.perpetuals
 
 
-def follow(books: Books, event: Event) -> None:
+def follow(books: ClearingBooks, event: Event) -> None:
     """Apply an event that has the books' ids. Trades are counted where they are cleared."""
     if not isinstance(event, PositionAdjusted | VariationSettled):
         return
@@ -46,7 +46,7 @@ def follow(books: Books, event: Event) -> None:
         books.future_costs.add(position, event.amount)
 
 
-def after_queue(books: Books, future: Instrument, account: int) -> int:
+def after_queue(books: ClearingBooks, future: Instrument, account: int) -> int:
     """The cost of the position that the books show, which includes queued transfers."""
     key, unit = future.instrument_id, unit_of(future)
     if account in books.unread_futures.get(key, ()):
@@ -61,7 +61,9 @@ def after_queue(books: Books, future: Instrument, account: int) -> int:
     return books.future_costs.get((account, key), 0) + queued + ahead
 
 
-def in_engines(books: Books, engines: Mapping[int, Engine]) -> Iterator[tuple[int, int, int]]:
+def in_engines(
+    books: ClearingBooks, engines: Mapping[int, Engine]
+) -> Iterator[tuple[int, int, int]]:
     """Account, instrument and cost of the positions in dated futures."""
     for shard, engine in engines.items():
         listed = ((x, book_id(books, shard, x.instrument_id)) for x in engine.positions(0))

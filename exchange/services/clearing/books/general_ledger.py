@@ -14,10 +14,10 @@ from typing import NamedTuple
 import msgspec
 import sqlalchemy as sa
 
-from exchange.services.clearing.books import chart
-from exchange.services.clearing.books.market import Market
-from exchange.services.clearing.books.records import Head, Leg, WarnedPool
-from exchange.services.clearing.books.stored import Stored, save_all
+from exchange.services.clearing.books import chart_of_accounts
+from exchange.services.clearing.books.market import ClearingMarket
+from exchange.services.clearing.books.records import BooksHeader, Leg, WarnedPool
+from exchange.services.clearing.books.stored import TrackedTable, save_all
 from exchange.services.clearing.books.tables import LEDGER, insert
 
 MOVE, OPENING, TRANSFER, VALUATION = "move", "opening balance", "transfer", "valuation"
@@ -30,7 +30,7 @@ Amounts = Counter[tuple[str, str]]
 """Credits by account and asset."""
 
 
-class Line(NamedTuple):
+class JournalLine(NamedTuple):
     """One line of the general ledger's journal: an amount credited to an account."""
 
     id: int
@@ -68,36 +68,36 @@ class GeneralLedger:
         warned: pools by account and currency, then by isolated instrument or 0 for the wallet.
     """
 
-    def __init__(self, db: sa.Connection, market: Market, books_head: Head) -> None:
+    def __init__(self, db: sa.Connection, market: ClearingMarket, books_head: BooksHeader) -> None:
         self._market, self._books_head = market, books_head
-        self._heads = Stored(db, "ledger_head", int, LedgerHead)
+        self._heads = TrackedTable(db, "ledger_head", int, LedgerHead)
         self.head = self._heads.get(0, LedgerHead(is_open=not books_head.date))
-        self.balances = Stored(db, "ledger_balance", tuple[str, str], int)
-        self.earned = Stored(db, "ledger_earned", tuple[str, str], int)
-        self.today = Stored(db, "ledger_today", tuple[str, str, str], int)
-        self.unrealised = Stored(db, "ledger_unrealised", str, int)
-        self.unpaid = Stored(db, "ledger_unpaid", tuple[int, str], int)
-        self.reversed = Stored(db, "ledger_reversed", int, int)
-        self.losses = Stored(db, "ledger_loss", tuple[str, str], int)
-        self.funds = Stored(db, "ledger_fund", int, int)
-        self.insured = Stored(db, "ledger_insured", tuple[int, int, str], int)
-        self.declared = Stored(db, "ledger_declared", int, int)
-        self.isolated = Stored(db, "ledger_isolated", tuple[int, int], int)
-        self.warned = Stored(db, "ledger_warned", tuple[int, str], dict[int, WarnedPool])
+        self.balances = TrackedTable(db, "ledger_balance", tuple[str, str], int)
+        self.earned = TrackedTable(db, "ledger_earned", tuple[str, str], int)
+        self.today = TrackedTable(db, "ledger_today", tuple[str, str, str], int)
+        self.unrealised = TrackedTable(db, "ledger_unrealised", str, int)
+        self.unpaid = TrackedTable(db, "ledger_unpaid", tuple[int, str], int)
+        self.reversed = TrackedTable(db, "ledger_reversed", int, int)
+        self.losses = TrackedTable(db, "ledger_loss", tuple[str, str], int)
+        self.funds = TrackedTable(db, "ledger_fund", int, int)
+        self.insured = TrackedTable(db, "ledger_insured", tuple[int, int, str], int)
+        self.declared = TrackedTable(db, "ledger_declared", int, int)
+        self.isolated = TrackedTable(db, "ledger_isolated", tuple[int, int], int)
+        self.warned = TrackedTable(db, "ledger_warned", tuple[int, str], dict[int, WarnedPool])
         self._insuring = set(self.funds.values())
         self._entry: Amounts | None = None
-        self._lines: list[Line] = []
+        self._lines: list[JournalLine] = []
 
     def name_of(self, account: int) -> str:
         """Where the money of a member's or house account is booked."""
         if account < 0:
-            return chart.OF_HOUSE[account]
+            return chart_of_accounts.OF_HOUSE[account]
         if account not in self._insuring and account not in self.declared:
-            return chart.CUSTOMERS
+            return chart_of_accounts.CUSTOMERS
         found = self._market.accounts[account]
         if found.independent:
-            return chart.CUSTOMERS
-        prefix = chart.INSURANCE if account in self._insuring else chart.OWN
+            return chart_of_accounts.CUSTOMERS
+        prefix = chart_of_accounts.INSURANCE if account in self._insuring else chart_of_accounts.OWN
         return f"{prefix}{self._market.members[found.member_id]}/{found.name}"
 
     def set_fund(self, perpetual: int, account: int) -> None:
@@ -109,7 +109,10 @@ class GeneralLedger:
         """Book an amount of either sign."""
         for name, change in ((debit, -amount), (credit, amount)):
             self.balances.add((name, asset), change)
-            if kind not in _NO_INCOME and chart.section(name) == chart.EQUITY:
+            if (
+                kind not in _NO_INCOME
+                and chart_of_accounts.section(name) == chart_of_accounts.EQUITY
+            ):
                 self.earned.add((name, asset), change)
             if self._entry is None:
                 self.today.add((kind, name, asset), change)
@@ -132,17 +135,19 @@ class GeneralLedger:
         totals = {(kind, *key): amount for key, amount in amounts.items()}
         self._write(self.lines_of(totals, reference))
 
-    def lines_of(self, totals: Mapping[tuple[str, str, str], int], reference: str) -> list[Line]:
+    def lines_of(
+        self, totals: Mapping[tuple[str, str, str], int], reference: str
+    ) -> list[JournalLine]:
         """The next lines of the journal: an entry per kind and asset, with its debits first."""
         entries = defaultdict(list)
         for (kind, name, asset), amount in totals.items():
             if amount:
                 entries[kind, asset].append((amount > 0, name, str(amount)))
-        lines: list[Line] = []
+        lines: list[JournalLine] = []
         for number, (kind, asset) in enumerate(sorted(entries), self.head.last_entry + 1):
             for _, name, credit in sorted(entries[kind, asset]):
                 place = self.head.last_line + len(lines) + 1, number, self._books_head.date
-                lines.append(Line(*place, kind, reference, name, asset, credit))
+                lines.append(JournalLine(*place, kind, reference, name, asset, credit))
         return lines
 
     def end_day(self) -> None:
@@ -162,7 +167,7 @@ class GeneralLedger:
         """Note whether the opening balances are booked."""
         self._heads.put(0, self.head).is_open = is_open
 
-    def _write(self, lines: list[Line]) -> None:
+    def _write(self, lines: list[JournalLine]) -> None:
         if lines:
             self.head.last_line, self.head.last_entry = lines[-1][:2]
             self._lines += lines

@@ -13,7 +13,12 @@ import sqlalchemy as sa
 from exchange.model.money.payments import PaymentPosting
 from exchange.model.versions.stored_format import decode_stored
 from exchange.services.clearing.books import cold, tables
-from exchange.services.clearing.books.records import Entry, Obligation, TradeRow, Valuation
+from exchange.services.clearing.books.records import (
+    AccountJournalRow,
+    DailyValuation,
+    Obligation,
+    TradeRow,
+)
 from exchange.services.clearing.books.tables import (
     CLOSED,
     JOURNAL,
@@ -23,7 +28,7 @@ from exchange.services.clearing.books.tables import (
     TRADES,
     VALUATIONS,
 )
-from exchange.services.runtime.cold.lists import Grouped, Ranked, Row, Span
+from exchange.services.runtime.cold.lists import ColdRange, GroupedColdList, RankedColdList, Row
 
 _BUFFERED_MAX = 500
 _READ_MAX = 4096
@@ -31,7 +36,7 @@ _CASH, _NUMBER = map(TradeRow._fields.index, ("value", "number"))
 ORDER_COLUMNS = TradeRow._fields[-4:]
 
 
-class Selection(NamedTuple):
+class HistoryFilter(NamedTuple):
     """A filter and page for clearing's stored trades or journal rows.
 
     `accounts` None = all; `after` is an id; dates are inclusive.
@@ -45,7 +50,7 @@ class Selection(NamedTuple):
     newest_first: bool = False
 
 
-class History:
+class ClearingHistory:
     """Writes and reads clearing's past trades, journal rows and values in one SQL transaction."""
 
     def __init__(self, db: sa.Connection) -> None:
@@ -124,7 +129,7 @@ class History:
         moved = map(_trade, cold.ALL_TRADES.load(self.db, [number]).values())
         return next((trade for trade in moved if trade.id == key), None)
 
-    def trades(self, selection: Selection) -> Iterator[TradeRow]:
+    def trades(self, selection: HistoryFilter) -> Iterator[TradeRow]:
         """Trades by number."""
         local = self._select(TRADES, selection, "buyer", "seller")
         rows = self._with_moved(local, selection, cold.ALL_TRADES, cold.ACCOUNT_TRADES)
@@ -136,7 +141,7 @@ class History:
         """The trades of some instruments, or of all, by number. None precedes `first_day`."""
         c, (start_ns, end_ns) = TRADES.c, period
         earlier = sa.select(c.id).where(c.date < first_day).order_by(c.id.desc()).limit(1)
-        wanted = Selection(start=first_day, after=self._execute(earlier).scalar() or 0)
+        wanted = HistoryFilter(start=first_day, after=self._execute(earlier).scalar() or 0)
         only = [
             c.ts_ns.between(sa.literal(start_ns, sa.BigInteger), sa.literal(end_ns, sa.BigInteger))
         ]
@@ -150,10 +155,10 @@ class History:
     def flagged_trades(self, after: int, least: int) -> Iterator[TradeRow]:
         """The trades after a number in which the flags of a side are `least` or more."""
         only = [sa.or_(TRADES.c.buy_flags >= least, TRADES.c.sell_flags >= least)]
-        found = self._narrowed(Selection(after=after), only)
+        found = self._narrowed(HistoryFilter(after=after), only)
         return (one for one in found if max(one.buy_flags or 0, one.sell_flags or 0) >= least)
 
-    def _narrowed(self, wanted: Selection, only: Sequence[Any]) -> Iterator[TradeRow]:
+    def _narrowed(self, wanted: HistoryFilter, only: Sequence[Any]) -> Iterator[TradeRow]:
         """`only` filters the local rows. The caller filters those from cold storage."""
 
         def local() -> Iterator[Row]:
@@ -195,7 +200,7 @@ class History:
                     return
                 last, count = rows[-1].id - 1, min(16 * count, _READ_MAX)
 
-        span = Span(after + 1, through, backwards=True)
+        span = ColdRange(after + 1, through, backwards=True)
         rows = cold.INSTRUMENT_TRADES.scan(self.db, [(instrument,)], span, local())
         return ((px, qty) for _, px, qty, status in rows if status != "busted" and at in {0, px})
 
@@ -208,10 +213,12 @@ class History:
             ),
         )
         number: int = max(self._execute(query).scalar() or 0 for query in queries)
-        moved = cold.ALL_TRADES.scan(self.db, Span(number + 1, backwards=True, last_day=day))
+        moved = cold.ALL_TRADES.scan(self.db, ColdRange(number + 1, backwards=True, last_day=day))
         return next((row.number for row in map(_trade, moved) if row.date < day), number)
 
-    def entries(self, selection: Selection, *, movements: bool = False) -> Iterator[Entry]:
+    def entries(
+        self, selection: HistoryFilter, *, movements: bool = False
+    ) -> Iterator[AccountJournalRow]:
         """Journal rows by id; with `movements`, only those that change a balance."""
         only = [JOURNAL.c.amount != "0"] if movements else []
         local = self._select(JOURNAL, selection, "account", only=only)
@@ -230,13 +237,13 @@ class History:
             JOURNAL.select().where(JOURNAL.c.unit.in_(names), JOURNAL.c.value.is_not(None)),
         )
         moved = chain(
-            (cold.INSTRUMENT_TRADES.scan(self.db, [(one,)], Span()) for one in instruments),
-            (cold.COSTS.scan(self.db, [(one,)], Span()) for one in units),
+            (cold.INSTRUMENT_TRADES.scan(self.db, [(one,)], ColdRange()) for one in instruments),
+            (cold.COSTS.scan(self.db, [(one,)], ColdRange()) for one in units),
         )
         is_local = any(self._execute(query.limit(1)).first() for query in queries)
         return is_local or any(chain.from_iterable(moved))
 
-    def obligations(self, selection: Selection, **equal: int) -> list[Obligation]:
+    def obligations(self, selection: HistoryFilter, **equal: int) -> list[Obligation]:
         """Closed obligations by id. Filters of 0 are ignored."""
         only = [CLOSED.c[name] == _id(value) for name, value in equal.items() if value]
         rows = self._select(CLOSED, selection, only=only)
@@ -245,10 +252,10 @@ class History:
             for row in rows
         ]
 
-    def valuations(self, account: int) -> list[Valuation]:
+    def valuations(self, account: int) -> list[DailyValuation]:
         """An account's valuations by date."""
         rows = self._execute(VALUATIONS.select().where(VALUATIONS.c.account == account))
-        return sorted(Valuation._make((*row[:3], *map(int, row[3:]))) for row in rows)
+        return sorted(DailyValuation._make((*row[:3], *map(int, row[3:]))) for row in rows)
 
     def prices(self, day: str) -> dict[str, tuple[int, int]]:
         """The value of each unit at the end of a day, as a ratio."""
@@ -288,10 +295,14 @@ class History:
         return self.db.execute(statement)
 
     def _with_moved(
-        self, local: Iterable[Any], wanted: Selection, every: Ranked, by_account: Grouped
+        self,
+        local: Iterable[Any],
+        wanted: HistoryFilter,
+        every: RankedColdList,
+        by_account: GroupedColdList,
     ) -> Iterator[Row]:
         """Merge a selection's local rows with those in cold storage. It may exceed the limit."""
-        span = Span(backwards=wanted.newest_first, first_day=wanted.start, last_day=wanted.end)
+        span = ColdRange(backwards=wanted.newest_first, first_day=wanted.start, last_day=wanted.end)
         if wanted.after and wanted.newest_first:
             span = span._replace(high=_id(wanted.after) - 1)
         elif wanted.after:
@@ -301,7 +312,7 @@ class History:
         return by_account.scan(self.db, ((one,) for one in wanted.accounts), span, local)
 
     def _select(
-        self, table: sa.TableClause, wanted: Selection, *owners: str, only: Sequence[Any] = ()
+        self, table: sa.TableClause, wanted: HistoryFilter, *owners: str, only: Sequence[Any] = ()
     ) -> sa.CursorResult[Any]:
         query, key = table.select().where(*only), table.c.id
         if wanted.after:
@@ -322,9 +333,9 @@ class History:
         return self._execute(both.order_by(order).limit(wanted.limit))
 
 
-def _entry(row: Sequence[Any]) -> Entry:
+def _entry(row: Sequence[Any]) -> AccountJournalRow:
     amount, value = row[-4:-2]
-    return Entry._make((*row[:-4], int(amount), value and int(value), *row[-2:]))
+    return AccountJournalRow._make((*row[:-4], int(amount), value and int(value), *row[-2:]))
 
 
 def _trade(row: Sequence[Any]) -> TradeRow:

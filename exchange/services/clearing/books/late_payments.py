@@ -10,20 +10,20 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Effect, Leg
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import Leg, QueuedCommand
 
 Amounts = dict[tuple[int, str], int]
 
 
-def match_causeless(books: Books, key: str, paid: Effect) -> None:
+def match_causeless(books: ClearingBooks, key: str, paid: QueuedCommand) -> None:
     """Match a transfer that these books never queued. It is booked as deposits and withdrawals."""
     amounts = _net(paid.legs)
     if _resolve(books, paid.reason, amounts, _unsent(books, paid.reason, amounts)):
         books.causeless.drop(key)
 
 
-def match_excess(books: Books, queued: Effect, moved: list[Leg]) -> None:
+def match_excess(books: ClearingBooks, queued: QueuedCommand, moved: list[Leg]) -> None:
     """Match the cash that a transfer moved beyond what these books queued."""
     excess = _net(moved, (leg for leg in queued.legs if not leg.unit.startswith("#")))
     if unsent := _unsent(books, queued.reason, excess):
@@ -34,12 +34,12 @@ def match_excess(books: Books, queued: Effect, moved: list[Leg]) -> None:
         _resolve(books, queued.reason, excess, unsent)
 
 
-def causeless_reasons(books: Books) -> set[str]:
+def causeless_reasons(books: ClearingBooks) -> set[str]:
     """The reasons of the payments that a shard has kept without their cause."""
     return {paid.reason for paid in books.causeless.values() if paid.legs}
 
 
-def _unsent(books: Books, reason: str, amounts: Amounts) -> dict[str, Effect]:
+def _unsent(books: ClearingBooks, reason: str, amounts: Amounts) -> dict[str, QueuedCommand]:
     """The queued transfers of the same kind that move one of these balances the same way."""
     return {
         key: effect
@@ -49,7 +49,9 @@ def _unsent(books: Books, reason: str, amounts: Amounts) -> dict[str, Effect]:
     }
 
 
-def _resolve(books: Books, reason: str, amounts: Amounts, unsent: dict[str, Effect]) -> bool:
+def _resolve(
+    books: ClearingBooks, reason: str, amounts: Amounts, unsent: dict[str, QueuedCommand]
+) -> bool:
     """Count an equal transfer as paid and return True, or else hold them all for an operator."""
     for key, effect in sorted(unsent.items(), key=lambda item: item[1].number):
         if _net(effect.legs) == amounts:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from exchange.model.enums import Side
 from exchange.model.orders.position_side import position_side_of
-from exchange.services.clearing.books.records import Entry, TradeRow
+from exchange.services.clearing.books.records import AccountJournalRow, TradeRow
 
 HEDGE_FLAG = 1 << 28
 """Among the stored flags of an order in hedge mode. It is below the marks of forced orders."""
@@ -23,11 +23,11 @@ def trade_side(trade: TradeRow, sign: int) -> int:
 
 
 def instruction(side: int) -> str:
-    """The `Entry.lots` of a row that changes a position side."""
+    """The `AccountJournalRow.lots` of a row that changes a position side."""
     return f"side {side:d}" if side else ""
 
 
-def entry_side(entry: Entry) -> int:
+def entry_side(entry: AccountJournalRow) -> int:
     """The position side that a journal row changes."""
     word, _, side = (entry.lots or "").partition(" ")
     return int(side) if word == "side" else 0

@@ -15,17 +15,17 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.notation.spelling import one_of
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import unit_of, unit_size
-from exchange.services.clearing.books.ledger import FLOWS, Books, Plan
 from exchange.services.clearing.books.lot_sides import SIDE_MOVE, entry_side, trade_side
-from exchange.services.clearing.books.market import Market
-from exchange.services.clearing.books.records import Entry, Leg, TradeRow
+from exchange.services.clearing.books.market import ClearingMarket
+from exchange.services.clearing.books.open_state import FLOWS, ClearingBooks, Plan
+from exchange.services.clearing.books.records import AccountJournalRow, Leg, TradeRow
 from exchange.services.clearing.books.views import sides
 
 SELECTED_MAX = 100
 
 
 @dataclass(slots=True)
-class Lot:
+class TaxLot:
     """A tax lot: a quantity with its acquisition date and cost, and its proceeds once closed.
 
     Quantity, cost and proceeds are negative for a short. A split can leave fractions.
@@ -47,7 +47,7 @@ class Lot:
 
 
 def note_conversion(
-    books: Books,
+    books: ClearingBooks,
     account: int,
     units: tuple[str, str],
     ratio: Fraction,
@@ -60,13 +60,13 @@ def note_conversion(
 
 
 def note_distribution(
-    books: Books, account: int, units: tuple[str, str], ratio: Fraction, moved: Fraction
+    books: ClearingBooks, account: int, units: tuple[str, str], ratio: Fraction, moved: Fraction
 ) -> None:
     """Give each lot a lot of another unit, with its date and the `moved` share of its cost."""
     books.record("lot distribution", f"{units[1]} {ratio} {moved}", Leg(account, units[0], 0), 0)
 
 
-def note_fraction(books: Books, account: int, unit: str, cash: int, sale: str = "") -> None:
+def note_fraction(books: ClearingBooks, account: int, unit: str, cash: int, sale: str = "") -> None:
     """Sell the fraction of a share that a conversion left.
 
     Further notes that name the same `sale` add to its proceeds.
@@ -74,7 +74,7 @@ def note_fraction(books: Books, account: int, unit: str, cash: int, sale: str = 
     books.record("lot fraction", sale, Leg(account, unit, 0), cash)
 
 
-def select(books: Books, request: pb.SelectTaxLotsRequest) -> Plan:
+def select(books: ClearingBooks, request: pb.SelectTaxLotsRequest) -> Plan:
     """Check a choice of method or of specific lots."""
     account, ids = books.market.account(request.member, request.account), request.lot_ids
     if bool(request.method) == bool(request.trade_id or ids):
@@ -100,31 +100,36 @@ def select(books: Books, request: pb.SelectTaxLotsRequest) -> Plan:
     return apply
 
 
-def sources(entries: Iterable[Entry]) -> set[int]:
+def sources(entries: Iterable[AccountJournalRow]) -> set[int]:
     """The accounts from which these rows receive lots."""
     moves = (entry.lots.split() for entry in entries if entry.lots)
     return {int(account) for word, _, *accounts in moves if word == "in" for account in accounts}
 
 
 def replay(
-    market: Market, account: int, trades: Iterable[TradeRow], entries: Sequence[Entry]
-) -> Lots:
+    market: ClearingMarket,
+    account: int,
+    trades: Iterable[TradeRow],
+    entries: Sequence[AccountJournalRow],
+) -> TaxLots:
     """An account's lots. The rows include those of its `sources`, and of theirs."""
-    moving: defaultdict[str, deque[Lot]] = defaultdict(deque)
+    moving: defaultdict[str, deque[TaxLot]] = defaultdict(deque)
     later = [entry for entry in entries if entry.kind in {"lot selection", "lot fraction"}]
     accounts = {
-        key: Lots(market, key, [entry for entry in later if entry.account == key], moving)
+        key: TaxLots(market, key, [entry for entry in later if entry.account == key], moving)
         for key in {account, *sources(entries)}
     }
-    rows: Iterable[TradeRow | Entry] = heapq.merge(trades, sorted(entries, key=_order), key=_order)
+    rows: Iterable[TradeRow | AccountJournalRow] = heapq.merge(
+        trades, sorted(entries, key=_order), key=_order
+    )
     for row in rows:
-        for key in {row.account} if isinstance(row, Entry) else {row.buyer, row.seller}:
+        for key in {row.account} if isinstance(row, AccountJournalRow) else {row.buyer, row.seller}:
             if key in accounts:
                 accounts[key].apply(row)
     return accounts[account]
 
 
-class Lots:
+class TaxLots:
     """An account's open and closed tax lots.
 
     `moving` has those between accounts, by their move.
@@ -133,18 +138,18 @@ class Lots:
     that were deposited or, with a negated cost, withdrawn, by the day and currency of that flow.
     """
 
-    _row: TradeRow | Entry
+    _row: TradeRow | AccountJournalRow
 
     def __init__(
         self,
-        market: Market,
+        market: ClearingMarket,
         account: int,
-        notes: Iterable[Entry],
-        moving: defaultdict[str, deque[Lot]],
+        notes: Iterable[AccountJournalRow],
+        moving: defaultdict[str, deque[TaxLot]],
     ) -> None:
-        self.open: defaultdict[str, OrderedDict[str, Lot]] = defaultdict(OrderedDict)
-        self.closed: list[Lot] = []
-        self.transferred: defaultdict[tuple[str, str], list[Lot]] = defaultdict(list)
+        self.open: defaultdict[str, OrderedDict[str, TaxLot]] = defaultdict(OrderedDict)
+        self.closed: list[TaxLot] = []
+        self.transferred: defaultdict[tuple[str, str], list[TaxLot]] = defaultdict(list)
         self._market, self._account, self._moving = market, account, moving
         self._is_lifo, self._currency = False, ""
         self._fraction: Fraction | int = 0
@@ -158,15 +163,15 @@ class Lots:
             elif note.detail:
                 self._sales[note.detail] = self._sales.get(note.detail, 0) + (note.value or 0)
 
-    def apply(self, row: TradeRow | Entry) -> None:
+    def apply(self, row: TradeRow | AccountJournalRow) -> None:
         """Take the account's next trade or journal row."""
         self._row = row
-        if isinstance(row, Entry):
+        if isinstance(row, AccountJournalRow):
             self._entry(row)
         elif row.status != "busted":
             self._trade(row)
 
-    def held(self, unit: str, side: int = 0) -> OrderedDict[str, Lot]:
+    def held(self, unit: str, side: int = 0) -> OrderedDict[str, TaxLot]:
         """The open lots that can close each other, by id."""
         return self.open[f"{unit} {side}" if side else unit]
 
@@ -183,19 +188,21 @@ class Lots:
                 cost = sign * trade.worth + round((fee + commission) * rate)
                 qty = sign * trade.qty * unit_size(instrument)
                 side = trade_side(trade, sign)
-                self._add(Lot(name, unit, trade.date, qty, cost, currency, side=side))
+                self._add(TaxLot(name, unit, trade.date, qty, cost, currency, side=side))
             if market.is_coin(instrument.currency):
                 coins = cash + commission  # the commission has a journal row of its own
                 cost = round(coins * rate)
-                self._add(Lot(name, instrument.currency, trade.date, coins, cost, currency))
+                self._add(TaxLot(name, instrument.currency, trade.date, coins, cost, currency))
 
-    def _entry(self, entry: Entry) -> None:
+    def _entry(self, entry: AccountJournalRow) -> None:
         if entry.kind == "lot method":
             self._is_lifo = entry.detail == "lifo"
         if entry.value is None:
             return
         self._currency = entry.currency or self._market.rate(entry.unit)[0]
-        new = Lot(f"J{entry.id}", entry.unit, entry.date, entry.amount, entry.value, self._currency)
+        new = TaxLot(
+            f"J{entry.id}", entry.unit, entry.date, entry.amount, entry.value, self._currency
+        )
         new.side = entry_side(entry)
         match entry.kind, (entry.lots or "").split():
             case "lot conversion", _:
@@ -231,26 +238,28 @@ class Lots:
             case _:
                 self._add(new)
 
-    def _deposit(self, new: Lot) -> None:
+    def _deposit(self, new: TaxLot) -> None:
         self._note_flow(new)
         self._add(new)
 
-    def _note_flow(self, *lots: Lot) -> None:
+    def _note_flow(self, *lots: TaxLot) -> None:
         self.transferred[self._row.date, self._currency] += (replace(x) for x in lots if x.qty)
 
-    def _receive(self, new: Lot, moving: deque[Lot]) -> None:
+    def _receive(self, new: TaxLot, moving: deque[TaxLot]) -> None:
         """What the sources had no lots for is a new lot."""
         while new.qty and moving:
             lot = moving[0]
             qty = min(lot.qty, new.qty)
             _take(new, qty)
-            self._deposit(Lot(lot.id, lot.unit, lot.open_date, qty, _take(lot, qty), lot.currency))
+            self._deposit(
+                TaxLot(lot.id, lot.unit, lot.open_date, qty, _take(lot, qty), lot.currency)
+            )
             if not lot.qty:
                 moving.popleft()
         self._deposit(new)
         self._sort(new.unit)
 
-    def _change_side(self, rest: Lot, source: int, target: int) -> None:
+    def _change_side(self, rest: TaxLot, source: int, target: int) -> None:
         """Move long lots to the target, or short ones from it.
 
         If a later bust has removed them, both sides get a lot at the cost of `rest`.
@@ -268,7 +277,7 @@ class Lots:
         for side in (source, target):
             self._sort(rest.unit, side)
 
-    def _add(self, new: Lot) -> None:
+    def _add(self, new: TaxLot) -> None:
         """Close opposite lots with it, and keep the rest open."""
         lots = self.held(new.unit, new.side)
         selected = (name for name in self._selected.get(new.id, ()) if name in lots)
@@ -284,15 +293,15 @@ class Lots:
             part.qty += new.qty
             part.cost += new.cost
 
-    def _close(self, lot: Lot, qty: Fraction | int, proceeds: int, currency: str) -> None:
+    def _close(self, lot: TaxLot, qty: Fraction | int, proceeds: int, currency: str) -> None:
         opening = lot.id, lot.unit, lot.open_date, qty, _take(lot, qty), lot.currency
         terms = self._market.security_of(self._row, lot.unit)
-        self.closed.append(Lot(*opening, self._row.date, proceeds, currency, terms, lot.side))
+        self.closed.append(TaxLot(*opening, self._row.date, proceeds, currency, terms, lot.side))
 
     def _convert(self, old: str, new: str, ratio: Fraction, sold: Fraction, cash: int) -> None:
         lots = list(self.open.pop(old, OrderedDict()).values())
         self._converted = [lot.id for lot in lots]
-        payment = Lot("", "", "", sum(lot.qty for lot in lots), cash, self._currency)
+        payment = TaxLot("", "", "", sum(lot.qty for lot in lots), cash, self._currency)
         self._fraction = payment.qty * ratio - int(payment.qty * ratio)
         for lot in lots:
             qty = lot.qty
@@ -318,16 +327,16 @@ class Lots:
             lots.move_to_end(lot.id)
 
 
-def _order(row: TradeRow | Entry) -> tuple[int, int, int]:
+def _order(row: TradeRow | AccountJournalRow) -> tuple[int, int, int]:
     """The lots of a move leave before any arrive, whatever the order of its legs."""
-    if not isinstance(row, Entry):
+    if not isinstance(row, AccountJournalRow):
         return row.number, 0, 0
     if row.lots and row.lots.startswith("out "):
         return row.after_trade, int(row.lots[4:]), 0
     return row.after_trade, row.id, 1
 
 
-def _take(lot: Lot, qty: Fraction | int) -> int:
+def _take(lot: TaxLot, qty: Fraction | int) -> int:
     """Remove a quantity from a lot, and return its share of the cost."""
     cost = lot.cost * qty // lot.qty
     lot.qty -= qty

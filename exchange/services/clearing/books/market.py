@@ -14,11 +14,17 @@ from exchange.model.money.margin import MarginTerms, MarkChanged
 from exchange.model.money.valuation import ValuationChanged
 from exchange.rpc.translate.named import unknown, unknown_instrument
 from exchange.services.clearing.amounts import text, value_at
-from exchange.services.clearing.books.records import Change, Entry, Head, StatedPrice, TradeRow
-from exchange.services.clearing.books.stored import Stored
+from exchange.services.clearing.books.records import (
+    AccountJournalRow,
+    BooksHeader,
+    StatedPrice,
+    TermsChange,
+    TradeRow,
+)
+from exchange.services.clearing.books.stored import TrackedTable
 
 
-class Market:
+class ClearingMarket:
     """Clearing's copy of the reference data and marks, as of the last event that it booked.
 
     Lookups by name raise ClientFault.
@@ -41,28 +47,28 @@ class Market:
     """
 
     def __init__(self, db: sa.Connection) -> None:
-        self.instruments = Stored(db, "instrument", int, Instrument)
-        self.phases = Stored(db, "phase", int, int)
-        self.aliases = Stored(db, "alias", tuple[int, int], int)
-        self.traded_on = Stored(db, "traded_on", int, int)
-        self.marks = Stored(db, "mark", int, int)
-        self.stated = Stored(db, "stated_price", int, StatedPrice)
-        self.margin_terms = Stored(db, "margin_terms", int, MarginTerms)
-        self.supplied = Stored(db, "supplied", int, MarkChanged)
-        self.valuations = Stored(db, "valuation", int, ValuationChanged)
-        self.moving_until = Stored(db, "moving_until", int, int)
-        self.anchors = Stored(db, "anchor", int, StatedPrice)
-        self.former_guards = Stored(db, "former_guards", int, tuple[StatedPrice, ...])
-        self.auctions = Stored(db, "auction", int, StatedPrice)
-        self.perpetuals = Stored(db, "perpetual", int, int)
-        self.lapsed = Stored(db, "lapsed", int, int)
-        self.members = Stored(db, "member", int, str)
-        self.accounts = Stored(db, "account", int, Account)
-        self.account_types = Stored(db, "account_type", int, int)
-        self.former = Stored(db, "former_terms", Change, Instrument)
-        self.extras = Stored(db, "extras", int, dict[int, int])
-        self.money = Stored(db, "money", str, int)
-        self._changes: dict[int, list[Change]] = {}
+        self.instruments = TrackedTable(db, "instrument", int, Instrument)
+        self.phases = TrackedTable(db, "phase", int, int)
+        self.aliases = TrackedTable(db, "alias", tuple[int, int], int)
+        self.traded_on = TrackedTable(db, "traded_on", int, int)
+        self.marks = TrackedTable(db, "mark", int, int)
+        self.stated = TrackedTable(db, "stated_price", int, StatedPrice)
+        self.margin_terms = TrackedTable(db, "margin_terms", int, MarginTerms)
+        self.supplied = TrackedTable(db, "supplied", int, MarkChanged)
+        self.valuations = TrackedTable(db, "valuation", int, ValuationChanged)
+        self.moving_until = TrackedTable(db, "moving_until", int, int)
+        self.anchors = TrackedTable(db, "anchor", int, StatedPrice)
+        self.former_guards = TrackedTable(db, "former_guards", int, tuple[StatedPrice, ...])
+        self.auctions = TrackedTable(db, "auction", int, StatedPrice)
+        self.perpetuals = TrackedTable(db, "perpetual", int, int)
+        self.lapsed = TrackedTable(db, "lapsed", int, int)
+        self.members = TrackedTable(db, "member", int, str)
+        self.accounts = TrackedTable(db, "account", int, Account)
+        self.account_types = TrackedTable(db, "account_type", int, int)
+        self.former = TrackedTable(db, "former_terms", TermsChange, Instrument)
+        self.extras = TrackedTable(db, "extras", int, dict[int, int])
+        self.money = TrackedTable(db, "money", str, int)
+        self._changes: dict[int, list[TermsChange]] = {}
         for change in sorted(self.former):
             self._changes.setdefault(change.instrument, []).append(change)
         self.accounts_of: dict[int, list[int]] = {}
@@ -84,13 +90,13 @@ class Market:
         by_name = self._account_ids.setdefault(account.member_id, {"": account.account_id})
         by_name.setdefault(account.name, account.account_id)
 
-    def set_mark(self, key: int, price: int, head: Head) -> int:
+    def set_mark(self, key: int, price: int, head: BooksHeader) -> int:
         """Set a mark without a trade. If it is unchanged, a bust can still revise it."""
         if price != self.marks.get(key):
             self.stated.put(key, StatedPrice(price, head.last_trade))
         return self.marks.put(key, price)
 
-    def put_instrument(self, instrument: Instrument, head: Head) -> None:
+    def put_instrument(self, instrument: Instrument, head: BooksHeader) -> None:
         """Add or update an instrument. A new reference price becomes its mark."""
         key, price = instrument.instrument_id, instrument.reference_price
         if price and (
@@ -99,16 +105,16 @@ class Market:
             self.set_mark(key, price, head)
         self._index(self.instruments.put(key, instrument))
 
-    def keep_former(self, new: Instrument, head: Head) -> None:
+    def keep_former(self, new: Instrument, head: BooksHeader) -> None:
         """Remember the terms that are about to be replaced."""
         old = self.instruments.get(key := new.instrument_id, new)
-        change = Change(key, head.date, head.last_trade, head.last_entry, head.last_obligation)
+        change = TermsChange(key, head.date, head.last_trade, head.last_entry, head.last_obligation)
         if reads_differently(old, new) and change not in self.former:
             self.former.put(change, old)
             insort(self._changes.setdefault(key, []), change)
 
     def terms(self, key: int, counter: str, number: int) -> Instrument:
-        """An instrument when a row was booked, whose number is from that counter of `Change`."""
+        """An instrument when a row was booked, whose number is from that counter of `TermsChange`."""
         for change in self._changes.get(key, ()):
             if number <= getattr(change, counter):
                 return self.former[change]
@@ -118,21 +124,25 @@ class Market:
         """The instrument of a trade, as it was then."""
         return self.terms(trade.instrument, "last_trade", trade.number)
 
-    def security_of(self, row: TradeRow | Entry, unit: str) -> Instrument | None:
+    def security_of(self, row: TradeRow | AccountJournalRow, unit: str) -> Instrument | None:
         """As `security`, when a row was booked."""
         if not unit.startswith("#"):
             return None
-        when = ("last_entry", row.id) if isinstance(row, Entry) else ("last_trade", row.number)
+        when = (
+            ("last_entry", row.id)
+            if isinstance(row, AccountJournalRow)
+            else ("last_trade", row.number)
+        )
         return self.terms(int(unit[1:]), *when)
 
-    def shown(self, row: Entry) -> tuple[str, str]:
+    def shown(self, row: AccountJournalRow) -> tuple[str, str]:
         """The asset and amount of a journal row, in the terms of its time."""
         then = self.security_of(row, row.unit)
         if then is None:
             return row.unit, text(row.amount)
         return then.symbol, text(row.amount, then.qty_decimals)
 
-    def as_of(self, day: str) -> Market:
+    def as_of(self, day: str) -> ClearingMarket:
         """For reading: with the instruments as they were at the end of a day."""
         later = sorted((change for change in self.former if change.date > day), reverse=True)
         if not later:

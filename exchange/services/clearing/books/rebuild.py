@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import sqlalchemy as sa
 
-from exchange.services.clearing.books.stored import Stored
+from exchange.services.clearing.books.stored import TrackedTable
 from exchange.services.clearing.books.tables import NOTICES, STATE
 from exchange.services.runtime.state.rewinding import Rewind
-from exchange.services.runtime.state.store_rewind import Rewound, start_over
+from exchange.services.runtime.state.store_rewind import RewindResult, start_over
 
 
-def set_books_aside(db: sa.Connection, rewind: Rewind) -> Rewound:
+def set_books_aside(db: sa.Connection, rewind: Rewind) -> RewindResult:
     """Start over, and remember how far members have had their notices."""
     unsent = [f"{row.channel} {row.event_id}" for row in db.execute(NOTICES.select())]
     carried = STATE.c.kind.in_(["booked_before", "unsent_notice"])  # by an unfinished rebuild
@@ -18,11 +18,11 @@ def set_books_aside(db: sa.Connection, rewind: Rewind) -> Rewound:
     rewound = start_over("clearing", db, rewind, is_own=False)
     if earlier:
         db.execute(STATE.insert(), earlier)
-    booked = Stored(db, "booked_before", int, int)
+    booked = TrackedTable(db, "booked_before", int, int)
     for shard, position in rewind.held.items():
         is_reissued = shard in rewind.reissued  # so the former position says nothing
         booked.put(shard, 0 if is_reissued else max(position.seq, booked.get(shard, 0)))
-    notices = Stored(db, "unsent_notice", str, int)
+    notices = TrackedTable(db, "unsent_notice", str, int)
     for key in unsent:
         notices.put(key, 1)
     booked.save(db)

@@ -13,7 +13,7 @@ from exchange.model.money.valuation import ValuationChanged
 from exchange.services.clearing.rules import Interest, Rules
 
 
-class House(IntEnum):
+class HouseAccount(IntEnum):
     """The clearing house's own accounts. To the engine they are the outside world."""
 
     ISSUERS = -1
@@ -27,7 +27,7 @@ class House(IntEnum):
     TAX = -9
 
 
-class Head(msgspec.Struct):
+class BooksHeader(msgspec.Struct):
     """The header of clearing's books: business date, rules and counters.
 
     `last_trade` is a `TradeRow.number`.
@@ -171,7 +171,7 @@ class Leg(NamedTuple):
     price: int = 0
 
 
-class Effect(msgspec.Struct):
+class QueuedCommand(msgspec.Struct):
     """A command that clearing has queued and that the engine has yet to apply.
 
     `action` names a method of `EngineCommandSender`.
@@ -229,7 +229,7 @@ class InterestDay(msgspec.Struct):
     posted: int | None
 
 
-class Action(msgspec.Struct):
+class CorporateActionRecord(msgspec.Struct):
     """A corporate action in clearing's books, such as a dividend, split or merger.
 
     Attributes:
@@ -275,7 +275,7 @@ class OrderFills(msgspec.Struct):
     trade_ids: list[int] = []
 
 
-class Owed(msgspec.Struct):
+class DeclaredReceivables(msgspec.Struct):
     """The receivables by account that clearing has declared to one shard's engine."""
 
     shard: int
@@ -283,7 +283,7 @@ class Owed(msgspec.Struct):
     amounts: dict[int, int] = {}
 
 
-class Exercise(msgspec.Struct):
+class PendingExercise(msgspec.Struct):
     """A request to exercise an option that awaits the engine's answer.
 
     `effect` is the number of its queued command.
@@ -295,7 +295,7 @@ class Exercise(msgspec.Struct):
     summary: str = ""
 
 
-class Cover(msgspec.Struct):
+class MemberCollateral(msgspec.Struct):
     """A member's collateral at the clearing house in one currency, and its open margin call."""
 
     margin: int = 0
@@ -316,7 +316,7 @@ class WarnedPool(msgspec.Struct):
     isolated: dict[int, tuple[int, int]]
 
 
-class Claim(msgspec.Struct):
+class WaterfallClaim(msgspec.Struct):
     """What a layer of the default waterfall has paid and not got back, by member.
 
     Member 0 is the house.
@@ -358,7 +358,7 @@ class DefaultCase(msgspec.Struct):
     accounts: list[int] = []
     opened: dict[int, int] = {}
     unvalued: list[list[int]] = []
-    claims: list[Claim] = []
+    claims: list[WaterfallClaim] = []
     is_recovery: bool = False
     is_settled: bool = False
     with_investor: set[int] = set()
@@ -438,7 +438,7 @@ class TradeRow(NamedTuple):
     sell_flags: int | None
 
 
-class Entry(NamedTuple):
+class AccountJournalRow(NamedTuple):
     """A row of an account's journal in clearing: a change of one balance, with its cause.
 
     With an amount of 0 it only instructs the tax lots.
@@ -463,7 +463,7 @@ class Entry(NamedTuple):
     lots: str | None
 
 
-class Change(NamedTuple):
+class TermsChange(NamedTuple):
     """An instrument's former terms, with the date and the books' counters when they changed."""
 
     instrument: int
@@ -473,7 +473,7 @@ class Change(NamedTuple):
     last_obligation: int
 
 
-class Valuation(NamedTuple):
+class DailyValuation(NamedTuple):
     """An account's value at the end of a day, and that day's deposits and withdrawals."""
 
     account: int

@@ -15,18 +15,18 @@ from exchange.model.event import Event, Trade
 from exchange.model.money import risk_event as risk
 from exchange.model.store.namespaces import INBOX, OUTBOX, RECEIVED
 from exchange.model.store.record_store import StoredRecord
-from exchange.model.store.shard_moves import Debit
+from exchange.model.store.shard_moves import InFlightDebit
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.services.clearing.amounts import value_at
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Effect
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import QueuedCommand
 from exchange.services.clearing.books.shard_events import book_id
 
 Fees = Mapping[int, tuple[int, int]]
 """The buyer's and the seller's, by trade id."""
 
 
-def free_on(books: Books, shard: int, account: int, asset: str) -> int:
+def free_on(books: ClearingBooks, shard: int, account: int, asset: str) -> int:
     """What an account has on a shard, with cash on its way there, less the margin of perpetuals."""
     if not books.settles_by_shard:
         return books.free_total(account, asset)
@@ -41,12 +41,12 @@ def free_on(books: Books, shard: int, account: int, asset: str) -> int:
     return cash
 
 
-def _on_further_shard(books: Books, shard: int, account: int, asset: str) -> int:
+def _on_further_shard(books: ClearingBooks, shard: int, account: int, asset: str) -> int:
     key = shard, account, asset
     return books.shard_cash.get(key, 0) - books.shard_margins.get(key, 0) + _queued(books)[key]
 
 
-def _queued(books: Books) -> Counter[tuple[int, int, str]]:
+def _queued(books: ClearingBooks) -> Counter[tuple[int, int, str]]:
     """The legs that the engines have yet to apply. An expiry asks once for each holder."""
     stamp = books.head.last_effect, len(books.effects)
     if books.queued_cash[0] != stamp:
@@ -59,7 +59,7 @@ def _queued(books: Books) -> Counter[tuple[int, int, str]]:
     return books.queued_cash[1]
 
 
-def _destination(books: Books, effect: Effect) -> int:
+def _destination(books: ClearingBooks, effect: QueuedCommand) -> int:
     """The shard to which `Sender` sends a command with legs."""
     securities = filter(None, (books.market.security(leg.unit) for leg in effect.legs))
     if security := next(securities, None):
@@ -69,7 +69,7 @@ def _destination(books: Books, effect: Effect) -> int:
 
 
 def follow(
-    books: Books, shard: int, event: Event, records: Sequence[StoredRecord], fees: Fees
+    books: ClearingBooks, shard: int, event: Event, records: Sequence[StoredRecord], fees: Fees
 ) -> None:
     """Apply one of a command's events, which have the shard's own ids. It changed `records`."""
     if isinstance(event, risk.CashAdjusted) and event.operator == SHARD_OPERATOR:
@@ -79,7 +79,7 @@ def follow(
 
 
 def _follow_transfer(
-    books: Books, shard: int, moved: risk.CashAdjusted, records: Sequence[StoredRecord]
+    books: ClearingBooks, shard: int, moved: risk.CashAdjusted, records: Sequence[StoredRecord]
 ) -> None:
     """The record beside a debit names the shard that the courier will credit.
 
@@ -90,14 +90,14 @@ def _follow_transfer(
         if record.namespace in {INBOX, RECEIVED}:
             books.arriving.add((shard, *balance), -moved.amount)
         elif record.namespace == OUTBOX:
-            debit = decode_record(OUTBOX, record.key, record.value, Debit)
+            debit = decode_record(OUTBOX, record.key, record.value, InFlightDebit)
             if debit.to_shard in books.shards:
                 books.arriving.add((books.shards[debit.to_shard], *balance), -moved.amount)
     if balance not in books.in_transit:
         books.arriving.drop(*((one, *balance) for one in books.shards.values()))
 
 
-def _follow_balance(books: Books, shard: int, event: Event, fees: Fees) -> None:
+def _follow_balance(books: ClearingBooks, shard: int, event: Event, fees: Fees) -> None:
     match event:
         case risk.CashAdjusted() | risk.VariationSettled():
             books.shard_cash.add((shard, event.account_id, event.currency), event.amount)
@@ -122,13 +122,15 @@ def trades_of(
     ]
 
 
-def follow_trades(books: Books, shard: int, trades: Iterable[Sequence[int]], fees: Fees) -> None:
+def follow_trades(
+    books: ClearingBooks, shard: int, trades: Iterable[Sequence[int]], fees: Fees
+) -> None:
     """Apply a further shard's trades, given as `trades.COLUMNS` with the books' ids."""
     for trade_id, _, key, buyer, seller, price, qty, *_ in trades:
         _count(books, shard, (key, buyer, seller, price, qty, *fees.get(trade_id, (0, 0))))
 
 
-def _count(books: Books, shard: int, trade: Sequence[int]) -> None:
+def _count(books: ClearingBooks, shard: int, trade: Sequence[int]) -> None:
     key, buyer, seller, price, qty, buy_fee, sell_fee = trade
     instrument, cash = books.market.instruments[key], books.shard_cash
     value = 0 if instrument.asset_class == AssetClass.FUTURE else value_at(instrument, price) * qty

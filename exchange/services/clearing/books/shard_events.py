@@ -15,16 +15,16 @@ from exchange.model.money import risk_event as risk
 from exchange.model.money.margin import MarginTermsChanged, MarkChanged
 from exchange.model.money.valuation import ValuationChanged
 from exchange.model.store.record_store import RecordChanged
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.runtime.cluster.venue_directory import venue_id
 
 
-def book_id(books: Books, shard: int, instrument_id: int) -> int:
+def book_id(books: ClearingBooks, shard: int, instrument_id: int) -> int:
     """The books' id of a shard's instrument."""
     return books.market.aliases.get((shard, instrument_id)) or venue_id(shard, instrument_id)
 
 
-def listing(books: Books, shard: int, instrument: Instrument) -> Instrument | None:
+def listing(books: ClearingBooks, shard: int, instrument: Instrument) -> Instrument | None:
     """A shard's instrument with the books' ids; None if it has moved away."""
     market, own = books.market, (shard, instrument.instrument_id)
     if book_id(books, *own) not in market.instruments:
@@ -40,7 +40,7 @@ def listing(books: Books, shard: int, instrument: Instrument) -> Instrument | No
     return replace(instrument, instrument_id=key, option=option)
 
 
-def note_margin(books: Books, shard: int, event: MarginTermsChanged | MarkChanged) -> None:
+def note_margin(books: ClearingBooks, shard: int, event: MarginTermsChanged | MarkChanged) -> None:
     """Keep a shard's margin terms or supplied mark under the books' ids."""
     if isinstance(event, MarginTermsChanged):
         terms = event.terms
@@ -60,7 +60,7 @@ def note_margin(books: Books, shard: int, event: MarginTermsChanged | MarkChange
         books.market.supplied.drop(key)
 
 
-def translated(books: Books, shard: int, event: Any) -> ev.Event | None:
+def translated(books: ClearingBooks, shard: int, event: Any) -> ev.Event | None:
     """An event with the books' ids; None if it changes nothing for the venue as a whole."""
     market, key = books.market, book_id(books, shard, getattr(event, "instrument_id", 0))
     result = replace(event, instrument_id=key) if key else event

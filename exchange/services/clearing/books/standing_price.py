@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import StatedPrice
 
 
-def stated_price(books: Books, key: int, day: str) -> StatedPrice:
+def stated_price(books: ClearingBooks, key: int, day: str) -> StatedPrice:
     """Release 0.2.0 stored none: then it is the reference price, as of the start of `day`."""
     market = books.market
     if key not in market.stated:
@@ -15,6 +15,6 @@ def stated_price(books: Books, key: int, day: str) -> StatedPrice:
     return market.stated[key]
 
 
-def standing_price(books: Books, key: int, stated: StatedPrice, last_trade: int) -> int:
+def standing_price(books: ClearingBooks, key: int, stated: StatedPrice, last_trade: int) -> int:
     """The mark as of a trade's number, had the busts and corrections been known; 0 = none."""
     return books.history.last_price(key, stated.after_trade, last_trade) or stated.price

@@ -54,7 +54,7 @@ def _rows(db: sa.Connection, kind: str) -> Iterator[tuple[str, str]]:
         query = _page_query(PAGE_ROWS, is_first=False)
 
 
-class Stored(dict[K, V]):
+class TrackedTable(dict[K, V]):
     """A dictionary of one kind of clearing record that tracks which keys must be saved.
 
     Change it with `put` and `drop`; a restart changes its order.
@@ -81,7 +81,7 @@ class Stored(dict[K, V]):
         """Remove those of the keys that exist."""
         self.changed.update(key for key in keys if self.pop(key, None) is not None)
 
-    def add(self: Stored[K, int], key: K, amount: int) -> None:
+    def add(self: TrackedTable[K, int], key: K, amount: int) -> None:
         """Add to a total; totals of zero are not kept."""
         if total := self.get(key, 0) + amount:
             self.put(key, total)
@@ -100,7 +100,7 @@ class Stored(dict[K, V]):
             else:
                 self[key] = former
 
-    def ordered(self: Stored[Any, V]) -> list[V]:
+    def ordered(self: TrackedTable[Any, V]) -> list[V]:
         """The values by key."""
         return [self[key] for key in sorted(self)]
 
@@ -116,6 +116,6 @@ class Stored(dict[K, V]):
 
 
 def save_all(db: sa.Connection, parts: Iterable[object]) -> None:
-    """Write the changes of those parts that are `Stored`, in as few statements as possible."""
-    changed = [part for part in parts if isinstance(part, Stored) and part.changed]
+    """Write the changes of those parts that are `TrackedTable`, in as few statements as possible."""
+    changed = [part for part in parts if isinstance(part, TrackedTable) and part.changed]
     replace_kinds(db, {part.kind: part.take_changes() for part in changed})

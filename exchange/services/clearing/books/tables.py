@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import sqlalchemy as sa
 
-from exchange.services.clearing.books.records import Entry, TradeRow, Valuation
+from exchange.services.clearing.books.records import AccountJournalRow, DailyValuation, TradeRow
 from exchange.services.runtime.state import bulk
 
 if TYPE_CHECKING:
@@ -21,8 +21,8 @@ def _table(name: str, *columns: str) -> sa.TableClause:
 STATE = _table("state", "kind", "key", "body")
 TRADES = _table("trades", *("trade_id" if n == "number" else n for n in TradeRow._fields))
 """`id` holds a trade's number, and `trade_id` its id if that differs."""
-JOURNAL = _table("journal", *Entry._fields)
-VALUATIONS = _table("valuations", *Valuation._fields)
+JOURNAL = _table("journal", *AccountJournalRow._fields)
+VALUATIONS = _table("valuations", *DailyValuation._fields)
 PRICES = _table("prices", "date", "body")
 CLOSED = _table("closed_obligations", "id", "member", "instrument", "date", "body")
 REQUESTS = _table("requests", "id", "fingerprint", "reason", "message")

@@ -9,7 +9,7 @@ from fractions import Fraction
 from msgspec.structs import replace
 
 from exchange.engine.reference.control.deliverables import link_with
-from exchange.engine.reference.risk.prices.marks import quoted_mark, width_at
+from exchange.engine.reference.risk.prices.marks import protection_width, valuation_price
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import AssetClass, InstrumentStatus
 from exchange.model.market.instrument import Instrument
@@ -21,7 +21,7 @@ from exchange.model.money.valuation import (
 )
 from exchange.model.notation.price_scale import PriceScale
 from exchange.services.clearing.amounts import value_at
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import StatedPrice
 
 TRADES_MAX = 10_000
@@ -35,12 +35,12 @@ LAG_STEPS = 2
 NO_ANCHOR = StatedPrice(0, 0)
 
 
-def valuation_of(books: Books, key: int) -> ValuationChanged:
+def valuation_of(books: ClearingBooks, key: int) -> ValuationChanged:
     """The engine's guard price."""
     return books.market.valuations.get(key, ValuationChanged(key))
 
 
-def add_listing(books: Books, state: State, key: int) -> Listing:
+def add_listing(books: ClearingBooks, state: State, key: int) -> Listing:
     """List an instrument in a closed market of the reference engine, at the books' prices."""
     market = books.market
     listing = state.add_listing(market.instruments[key])
@@ -51,7 +51,7 @@ def add_listing(books: Books, state: State, key: int) -> Listing:
     return listing
 
 
-def link_options(books: Books, state: State) -> None:
+def link_options(books: ClearingBooks, state: State) -> None:
     """Link the options of such a market with the shares that they deliver, which it must have."""
     state.link_options()
     for key in sorted(books.market.extras.keys() & state.listings.keys()):
@@ -59,7 +59,7 @@ def link_options(books: Books, state: State) -> None:
         link_with(state, state.listings[key], [(state.listings[n], qty) for n, qty in extras])
 
 
-def _listing(books: Books, key: int) -> Listing:
+def _listing(books: ClearingBooks, key: int) -> Listing:
     state = State()
     listing = add_listing(books, state, key)
     if listing.instrument.option.underlying_id:
@@ -69,7 +69,9 @@ def _listing(books: Books, key: int) -> Listing:
     return listing
 
 
-def price_of(books: Books, instrument: Instrument, stated: Mapping[int, int] | None = None) -> int:
+def price_of(
+    books: ClearingBooks, instrument: Instrument, stated: Mapping[int, int] | None = None
+) -> int:
     """The engine's valuation price without its quotes; before rules version 11, the last price.
 
     An option is valued at the `stated` prices of what it delivers, where there are any.
@@ -82,20 +84,20 @@ def price_of(books: Books, instrument: Instrument, stated: Mapping[int, int] | N
         if stated and (price := stated.get(share.instrument.instrument_id)):
             supplied = replace(share.supplied.mark, mark_price=price)
             share.supplied = replace(share.supplied, mark=supplied)
-    return quoted_mark(listing) or mark
+    return valuation_price(listing) or mark
 
 
-def unit_value(books: Books, instrument: Instrument) -> int:
+def unit_value(books: ClearingBooks, instrument: Instrument) -> int:
     """The cash value of one base unit at that price."""
     return value_at(instrument, price_of(books, instrument))
 
 
-def open_interest(books: Books, instrument: Instrument) -> int:
+def open_interest(books: ClearingBooks, instrument: Instrument) -> int:
     """The sum of the long positions."""
     return sum(qty for qty in books.holders(instrument).values() if qty > 0)
 
 
-def doubt(books: Books, instrument: Instrument, qty: int) -> str:
+def doubt(books: ClearingBooks, instrument: Instrument, qty: int) -> str:
     """Why nothing may be paid on a quantity at `price_of`; "" if it may."""
     market, key = books.market, instrument.instrument_id
     supplied = market.supplied.get(key)
@@ -109,7 +111,7 @@ def doubt(books: Books, instrument: Instrument, qty: int) -> str:
 
 
 def doubt_as_of(
-    books: Books,
+    books: ClearingBooks,
     valuation: ValuationChanged,
     price: int,
     qty: int,
@@ -135,12 +137,14 @@ def doubt_as_of(
     return "" if supported == price else f"{what} rests on thin trades far from {shown(supported)}"
 
 
-def _supported(books: Books, key: int, price: int, qty: int, span: tuple[StatedPrice, int]) -> int:
+def _supported(
+    books: ClearingBooks, key: int, price: int, qty: int, span: tuple[StatedPrice, int]
+) -> int:
     """`price`, unless the newest trades that are not thin, or else the anchor, are far from it."""
     listing, volumes, (anchor, last_trade) = _listing(books, key), Counter[bool](), span
 
     def is_far(other: int) -> bool:
-        return abs(price - other) > width_at(listing, other) // 2
+        return abs(price - other) > protection_width(listing, other) // 2
 
     for other, size in books.history.last_trades(key, anchor.after_trade, last_trade, TRADES_MAX):
         volumes[far := is_far(other)] += size
@@ -149,7 +153,7 @@ def _supported(books: Books, key: int, price: int, qty: int, span: tuple[StatedP
     return anchor.price if anchor.price and is_far(anchor.price) else price
 
 
-def guard_path(books: Books, key: int) -> tuple[StatedPrice, ...]:
+def guard_path(books: ClearingBooks, key: int) -> tuple[StatedPrice, ...]:
     """The guard prices since the last stated one; none while an index price decides (R19.2)."""
     market = books.market
     supplied, anchor = market.supplied.get(key), market.anchors.get(key)
@@ -161,7 +165,11 @@ def guard_path(books: Books, key: int) -> tuple[StatedPrice, ...]:
 
 
 def _unreached(
-    books: Books, valuation: ValuationChanged, qty: int, path: tuple[StatedPrice, ...], through: int
+    books: ClearingBooks,
+    valuation: ValuationChanged,
+    qty: int,
+    path: tuple[StatedPrice, ...],
+    through: int,
 ) -> int:
     """The price of the newest trades that are not thin; 0 if the guard has reached them.
 
@@ -172,7 +180,7 @@ def _unreached(
     key, low, high = valuation.instrument_id, valuation.price, valuation.price
     listing, volumes, left = _listing(books, key), Counter[bool](), TRADES_MAX
     instrument = listing.instrument
-    reach = LAG_STEPS * max(width_at(listing, low) // GUARD_STEPS, instrument.tick_at(low))
+    reach = LAG_STEPS * max(protection_width(listing, low) // GUARD_STEPS, instrument.tick_at(low))
     for guard in reversed(path):
         low, high = min(low, guard.price), max(high, guard.price)
         for price, size in books.history.last_trades(key, guard.after_trade, through, left):
@@ -184,7 +192,7 @@ def _unreached(
     return 0
 
 
-def follow_guard(books: Books, event: ValuationChanged, *, is_stated: bool) -> None:
+def follow_guard(books: ClearingBooks, event: ValuationChanged, *, is_stated: bool) -> None:
     """Note a new guard price. A step towards the market keeps the path that led to it."""
     market, key = books.market, event.instrument_id
     former, path = market.valuations.get(key, event), guard_path(books, key)
@@ -197,14 +205,14 @@ def follow_guard(books: Books, event: ValuationChanged, *, is_stated: bool) -> N
         market.former_guards.put(key, path[-GUARD_PATH_MAX:])
 
 
-def set_anchor(books: Books, key: int, price: int) -> None:
+def set_anchor(books: ClearingBooks, key: int, price: int) -> None:
     """Note a price that did not come from trades alone."""
     if price:
         books.market.anchors.put(key, StatedPrice(price, books.head.last_trade))
         books.market.former_guards.drop(key)
 
 
-def convert_anchor(books: Books, instrument: Instrument, factor: Fraction) -> None:
+def convert_anchor(books: ClearingBooks, instrument: Instrument, factor: Fraction) -> None:
     """Carry the anchor over an ex-date, before the mark changes. Earlier trades end with it."""
     market, key = books.market, instrument.instrument_id
     if books.has_rules_11(instrument):
@@ -213,7 +221,7 @@ def convert_anchor(books: Books, instrument: Instrument, factor: Fraction) -> No
         set_anchor(books, key, int(_supported(books, key, price, qty, span) * factor))
 
 
-def is_broad_auction(books: Books, key: int, price: int, qty: int) -> bool:
+def is_broad_auction(books: ClearingBooks, key: int, price: int, qty: int) -> bool:
     """Whether a price is that of the last closing auction, and that was not thin for a quantity."""
     auction = books.market.auctions.get(key)
     if auction is None or auction.price != price:
@@ -222,7 +230,7 @@ def is_broad_auction(books: Books, key: int, price: int, qty: int) -> bool:
     return sum(size for at, size in trades if at == price) * THIN_VOLUME >= qty
 
 
-def waits(books: Books) -> list[str]:
+def waits(books: ClearingBooks) -> list[str]:
     """What waits for a trustworthy price, each with its remedy."""
     live: dict[str, Container[int]] = {
         "default": books.defaulted,

@@ -9,20 +9,26 @@ from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.model.enums import AssetClass
 from exchange.model.notation.price_scale import PriceScale
 from exchange.services.clearing.amounts import text
-from exchange.services.clearing.books.market import Market
-from exchange.services.clearing.books.records import Action, Entry, House, Obligation, TradeRow
+from exchange.services.clearing.books.market import ClearingMarket
+from exchange.services.clearing.books.records import (
+    AccountJournalRow,
+    CorporateActionRecord,
+    HouseAccount,
+    Obligation,
+    TradeRow,
+)
 from exchange.services.clearing.calendars import time_text
 
 
-def owner(market: Market, account: int) -> dict[str, Any]:
+def owner(market: ClearingMarket, account: int) -> dict[str, Any]:
     """The `member` and `account` fields. House accounts have no member."""
     if account < 0:
-        return {"member": "", "account": House(account).name.lower()}
+        return {"member": "", "account": HouseAccount(account).name.lower()}
     found = market.accounts[account]
     return {"member": market.members[found.member_id], "account": found.name}
 
 
-def sides(market: Market, trade: TradeRow) -> Iterator[tuple[int, int, int, int, int]]:
+def sides(market: ClearingMarket, trade: TradeRow) -> Iterator[tuple[int, int, int, int, int]]:
     """Account, sign, fee, commission and cash received, for the buyer and then the seller."""
     is_future = market.traded(trade).asset_class == AssetClass.FUTURE
     gross = 0 if is_future else trade.value + trade.accrued
@@ -34,7 +40,7 @@ def sides(market: Market, trade: TradeRow) -> Iterator[tuple[int, int, int, int,
 
 
 def confirmations(
-    market: Market, trade: TradeRow, accounts: Container[int] | None
+    market: ClearingMarket, trade: TradeRow, accounts: Container[int] | None
 ) -> list[pb.ClearedTrade]:
     """The sides of a trade that belong to `accounts`; None = both."""
     instrument = market.traded(trade)
@@ -61,7 +67,7 @@ def confirmations(
     ]
 
 
-def obligation(market: Market, row: Obligation, account: int = 0) -> pb.Obligation:
+def obligation(market: ClearingMarket, row: Obligation, account: int = 0) -> pb.Obligation:
     """An obligation, or one account's part of an open one."""
     instrument = market.instruments[row.instrument]
     if not row.parts:
@@ -83,7 +89,9 @@ def obligation(market: Market, row: Obligation, account: int = 0) -> pb.Obligati
     )
 
 
-def balance(market: Market, key: tuple[int, str], settled: int, total: int) -> pb.SettledBalance:
+def balance(
+    market: ClearingMarket, key: tuple[int, str], settled: int, total: int
+) -> pb.SettledBalance:
     """One account's balance in one unit."""
     account, unit = key
     return pb.SettledBalance(
@@ -95,7 +103,7 @@ def balance(market: Market, key: tuple[int, str], settled: int, total: int) -> p
     )
 
 
-def entry(market: Market, row: Entry) -> pb.ClearingEntry:
+def entry(market: ClearingMarket, row: AccountJournalRow) -> pb.ClearingEntry:
     """A journal row."""
     asset, amount = market.shown(row)
     return pb.ClearingEntry(
@@ -108,7 +116,7 @@ def entry(market: Market, row: Entry) -> pb.ClearingEntry:
     )
 
 
-def action(row: Action) -> pb.CorporateAction:
+def action(row: CorporateActionRecord) -> pb.CorporateAction:
     """A corporate action."""
     new, old = row.ratio
     return pb.CorporateAction(

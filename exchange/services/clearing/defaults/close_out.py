@@ -9,18 +9,18 @@ from exchange.model.market.instrument import Instrument
 from exchange.services.clearing.amounts import unit_of
 from exchange.services.clearing.assets import bonds
 from exchange.services.clearing.books import fenced
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import House, Leg
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import HouseAccount, Leg
 from exchange.services.clearing.defaults.parties import holdings, house_accounts, reason_of
-from exchange.services.clearing.defaults.prices import Prices, can_move
+from exchange.services.clearing.defaults.prices import CloseOutPrices, can_move
 from exchange.services.clearing.settlement.fails import purchase
 from exchange.services.clearing.settlement.netting import defer, open_in, settle
 
 
-def close_out(books: Books, member: int) -> None:
+def close_out(books: ClearingBooks, member: int) -> None:
     """Book the sales. The engine then books the P&L of futures and perpetuals."""
     market, successor = books.market, books.defaulted[member][1]
-    own, prices = house_accounts(books, member), Prices(books, books.default_cases[member])
+    own, prices = house_accounts(books, member), CloseOutPrices(books, books.default_cases[member])
     sales: defaultdict[str, list[Leg]] = defaultdict(list)
     perpetuals = {}
     for (account, unit), amount in holdings(books, own).items():
@@ -52,7 +52,7 @@ def close_out(books: Books, member: int) -> None:
         books.command("hand_over_perpetuals", reason_of(books, member), **terms)
 
 
-def accrued(books: Books, bond: Instrument, account: int) -> int:
+def accrued(books: ClearingBooks, bond: Instrument, account: int) -> int:
     """The interest on a holding. What has yet to settle bears that of its settlement date."""
     if not bond.bond.coupon_ppm:
         return 0
@@ -62,22 +62,24 @@ def accrued(books: Books, bond: Instrument, account: int) -> int:
     return books.rounded(bond.currency, sum(bonds.accrued_amount(bond, *part) for part in parts))
 
 
-def has_positions(books: Books, member: int) -> bool:
+def has_positions(books: ClearingBooks, member: int) -> bool:
     """Whether anything is left to close out."""
     units = (unit for _, unit in holdings(books, house_accounts(books, member)))
     return any(can_move(books, one) for one in map(books.market.security, units) if one)
 
 
-def _has_fund(books: Books, unit: str) -> bool:
+def _has_fund(books: ClearingBooks, unit: str) -> bool:
     """A loss stays in an asset in which the waterfall has money."""
-    return any(books.total(house, unit) for house in (House.CAPITAL, House.DEFAULT_FUND))
+    return any(
+        books.total(house, unit) for house in (HouseAccount.CAPITAL, HouseAccount.DEFAULT_FUND)
+    )
 
 
-def replace_obligations(books: Books, member: int) -> None:
+def replace_obligations(books: ClearingBooks, member: int) -> None:
     """A customer's part keeps its amount. The member's goes on at the close-out price."""
     own, successor = set(house_accounts(books, member)), books.defaulted[member][1]
     case = books.default_cases[member]
-    prices, moving = Prices(books, case), own | books.ported.keys()
+    prices, moving = CloseOutPrices(books, case), own | books.ported.keys()
     for one in books.obligations.ordered():
         if one.member != member or (case.is_fenced and moving.isdisjoint(one.parts)):
             continue

@@ -10,24 +10,24 @@ from __future__ import annotations
 from collections import Counter
 
 from exchange.engine.reference.accounts.average_cost import close_out
-from exchange.engine.reference.risk.risk_books import Holding
+from exchange.engine.reference.risk.risk_state import PositionCost
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_event import VariationSettled
 from exchange.services.clearing.accounts import interest
 from exchange.services.clearing.amounts import unit_of
 from exchange.services.clearing.books import future_costs
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import DefaultCase, Effect, Leg
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import DefaultCase, Leg, QueuedCommand
 from exchange.services.clearing.defaults.parties import (
     holdings,
     house_accounts,
     reason_of,
     unported,
 )
-from exchange.services.clearing.defaults.prices import Prices
+from exchange.services.clearing.defaults.prices import CloseOutPrices
 
 
-def book_ahead(books: Books, member: int) -> None:
+def book_ahead(books: ClearingBooks, member: int) -> None:
     """Book the P&L at the close-out prices, also the successor's on what the close-out offsets."""
     case, successor = (
         books.default_cases.put(member, books.default_cases[member]),
@@ -35,10 +35,10 @@ def book_ahead(books: Books, member: int) -> None:
     )
     own, prices, gains = (
         house_accounts(books, member),
-        Prices(books, case),
+        CloseOutPrices(books, case),
         Counter[tuple[int, int]](),
     )
-    bought: dict[int, tuple[Holding, int]] = {}
+    bought: dict[int, tuple[PositionCost, int]] = {}
     for (account, unit), qty in holdings(books, own + unported(books, member)).items():
         if not (future := _dated(books, unit)):
             continue
@@ -48,7 +48,7 @@ def book_ahead(books: Books, member: int) -> None:
             continue
         if key not in bought:
             cost = future_costs.after_queue(books, future, successor)
-            bought[key] = Holding(cost=cost), books.total(successor, unit)
+            bought[key] = PositionCost(cost=cost), books.total(successor, unit)
         held, position = bought[key]
         gains[successor, key] += close_out(held, position, qty, value)
         bought[key] = held, position + qty
@@ -56,13 +56,15 @@ def book_ahead(books: Books, member: int) -> None:
         book_gain(books, case, books.market.instruments[key], account, gain)
 
 
-def book_gain(books: Books, case: DefaultCase, future: Instrument, account: int, gain: int) -> None:
+def book_gain(
+    books: ClearingBooks, case: DefaultCase, future: Instrument, account: int, gain: int
+) -> None:
     """Book P&L that the engine will report with a transfer."""
     case.booked_ahead.setdefault(account, {})[future.instrument_id] = gain
     _record(books, future, account, gain)
 
 
-def follow_variation(books: Books, event: VariationSettled, *, is_transfer: bool) -> int:
+def follow_variation(books: ClearingBooks, event: VariationSettled, *, is_transfer: bool) -> int:
     """Apply an event that has the books' ids, and return how much of it is booked already."""
     account, future = event.account_id, books.market.instruments[event.instrument_id]
     if event.cause or not (event.qty or is_transfer):  # a trade or bust leaves the P&L to come
@@ -78,14 +80,14 @@ def follow_variation(books: Books, event: VariationSettled, *, is_transfer: bool
     return booked
 
 
-def follow_transfer(books: Books, effect: Effect, price: int) -> None:
+def follow_transfer(books: ClearingBooks, effect: QueuedCommand, price: int) -> None:
     """The engine has applied a command at a price. It may have been sent before a settlement."""
     for member, case in books.default_cases.items():
         if case.is_fenced and _is_close_out(books, member, effect):
             _reprice(books, member, effect, price)
 
 
-def catch_up(books: Books, member: int) -> None:
+def catch_up(books: ClearingBooks, member: int) -> None:
     """Take back the P&L that the engine has not confirmed, as after a bust."""
     case = books.default_cases.put(member, books.default_cases[member])
     for account, gains in sorted(case.booked_ahead.items()):
@@ -94,7 +96,7 @@ def catch_up(books: Books, member: int) -> None:
     case.booked_ahead = {}
 
 
-def _follow_settlement(books: Books, member: int, future: Instrument, price: int) -> None:
+def _follow_settlement(books: ClearingBooks, member: int, future: Instrument, price: int) -> None:
     case, key = books.default_cases[member], future.instrument_id
     if key not in case.fixed:
         return
@@ -109,11 +111,11 @@ def _follow_settlement(books: Books, member: int, future: Instrument, price: int
             books.effects.put(name, effect).arguments = effect.arguments | {"prices": prices}
 
 
-def _is_close_out(books: Books, member: int, effect: Effect) -> bool:
+def _is_close_out(books: ClearingBooks, member: int, effect: QueuedCommand) -> bool:
     return bool(effect.legs) and effect.reason == f"close-out {books.market.members[member]}"
 
 
-def _reprice(books: Books, member: int, effect: Effect, price: int) -> None:
+def _reprice(books: ClearingBooks, member: int, effect: QueuedCommand, price: int) -> None:
     """The buyer is paid what the new price adds to its cost."""
     if not (future := _dated(books, effect.legs[0].unit)):
         return
@@ -131,12 +133,12 @@ def _reprice(books: Books, member: int, effect: Effect, price: int) -> None:
     books.transfer(reason_of(books, member), payments, shard=shard, is_funded=True)
 
 
-def _record(books: Books, future: Instrument, account: int, amount: int) -> None:
+def _record(books: ClearingBooks, future: Instrument, account: int, amount: int) -> None:
     if amount:
         leg = Leg(account, future.currency, amount)
         books.record("variation", future.symbol, leg, books.market.cost(*leg[1:]))
 
 
-def _dated(books: Books, unit: str) -> Instrument | None:
+def _dated(books: ClearingBooks, unit: str) -> Instrument | None:
     found = books.market.security(unit)
     return found if found and future_costs.is_dated(books, found) else None

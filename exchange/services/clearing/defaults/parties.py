@@ -4,24 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from exchange.services.clearing.books import chart
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.market import Market
+from exchange.services.clearing.books import chart_of_accounts
+from exchange.services.clearing.books.market import ClearingMarket
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import DefaultCase
 from exchange.services.clearing.books.views import owner
 
 
-def name_of(market: Market, account: int) -> str:
+def name_of(market: ClearingMarket, account: int) -> str:
     """MEMBER/ACCOUNT."""
     return "/".join(owner(market, account).values())
 
 
-def reason_of(books: Books, member: int) -> str:
+def reason_of(books: ClearingBooks, member: int) -> str:
     """The reason of a default's commands."""
     return f"default of {books.market.members[member]}"
 
 
-def reasons_of(books: Books, member: int) -> tuple[str, str]:
+def reasons_of(books: ClearingBooks, member: int) -> tuple[str, str]:
     """That reason, and the one of its sales to the successor."""
     return reason_of(books, member), f"close-out {books.market.members[member]}"
 
@@ -31,12 +31,12 @@ def stop_reason(name: str) -> str:
     return f"clearing declares the default of {name}"
 
 
-def house_accounts(books: Books, member: int) -> list[int]:
+def house_accounts(books: ClearingBooks, member: int) -> list[int]:
     """The member's own."""
     return [key for key in _accounts(books, member) if not _is_customers(books, key)]
 
 
-def families(books: Books, member: int) -> list[list[int]]:
+def families(books: ClearingBooks, member: int) -> list[list[int]]:
     """Each customer's main account, followed by its sub-accounts."""
     found: dict[int, list[int]] = {}
     for key in _accounts(books, member):
@@ -46,12 +46,12 @@ def families(books: Books, member: int) -> list[list[int]]:
     return list(found.values())
 
 
-def unported(books: Books, member: int) -> list[int]:
+def unported(books: ClearingBooks, member: int) -> list[int]:
     """The customers' accounts that have yet to move."""
     return [key for family in families(books, member) for key in family if key not in books.ported]
 
 
-def holdings(books: Books, accounts: Collection[int]) -> dict[tuple[int, str], int]:
+def holdings(books: ClearingBooks, accounts: Collection[int]) -> dict[tuple[int, str], int]:
     """The trade-date balances other than 0, without the margin of perpetuals.
 
     A hedge is among them even if its long and short add up to 0.
@@ -61,12 +61,12 @@ def holdings(books: Books, accounts: Collection[int]) -> dict[tuple[int, str], i
     return hedges | {key: amount for key in keys if (amount := books.free_total(*key))}
 
 
-def note_investors(books: Books, member: int, accounts: Collection[int]) -> None:
+def note_investors(books: ClearingBooks, member: int, accounts: Collection[int]) -> None:
     """An account that has an investor at the declaration is a customer's."""
     keep_investors(books, books.default_cases.put(member, books.default_cases[member]), accounts)
 
 
-def keep_investors(books: Books, case: DefaultCase, accounts: Collection[int]) -> None:
+def keep_investors(books: ClearingBooks, case: DefaultCase, accounts: Collection[int]) -> None:
     """Mark accounts as customers' in a case that may not be stored yet."""
     case.with_investor = set(accounts) - {case.accounts[0]}  # the waterfall needs one account
     case.accounts = [
@@ -76,21 +76,21 @@ def keep_investors(books: Books, case: DefaultCase, accounts: Collection[int]) -
     ]
 
 
-def _accounts(books: Books, member: int) -> list[int]:
+def _accounts(books: ClearingBooks, member: int) -> list[int]:
     """Without those that hold the venue's money."""
     return [
         key
         for key in books.market.accounts_of[member]
-        if books.general.name_of(key) == chart.CUSTOMERS or _is_liable(books, key)
+        if books.general.name_of(key) == chart_of_accounts.CUSTOMERS or _is_liable(books, key)
     ]
 
 
-def _is_liable(books: Books, key: int) -> bool:
+def _is_liable(books: ClearingBooks, key: int) -> bool:
     case = books.default_cases.get(books.market.accounts[key].member_id)
     return bool(case and key in case.accounts)
 
 
-def _is_customers(books: Books, key: int) -> bool:
+def _is_customers(books: ClearingBooks, key: int) -> bool:
     """A member's first account posts its collateral, so it is always its own."""
     market = books.market
     main = market.accounts[market.accounts[key].parent_id or key]

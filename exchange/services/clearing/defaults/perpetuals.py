@@ -18,8 +18,8 @@ from exchange.services.clearing.accounting import pools
 from exchange.services.clearing.amounts import unit_of, value_at
 from exchange.services.clearing.assets.perpetuals import PAYMENTS
 from exchange.services.clearing.books import lot_sides
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import DefaultCase, Effect, Leg
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import DefaultCase, Leg, QueuedCommand
 from exchange.services.clearing.defaults import futures
 from exchange.services.clearing.defaults.parties import (
     holdings,
@@ -27,13 +27,13 @@ from exchange.services.clearing.defaults.parties import (
     reason_of,
     reasons_of,
 )
-from exchange.services.clearing.defaults.prices import Prices
+from exchange.services.clearing.defaults.prices import CloseOutPrices
 
 SELLERS_MAX = (LEGS_MAX - 1) // 2
 """In one transfer: each has two legs, and the successor's margin has one."""
 
 
-def paused_accounts(books: Books, member: int) -> set[int]:
+def paused_accounts(books: ClearingBooks, member: int) -> set[int]:
     """The member's own that have a pool, and the successor's if it is to get a position."""
     sellers = {account for some in _positions(books, member).values() for account, _ in some}
     funded = {account for account, _ in books.in_perpetuals}
@@ -41,7 +41,7 @@ def paused_accounts(books: Books, member: int) -> set[int]:
     return own | {books.defaulted[member][1]} if sellers else own
 
 
-def hand_over(books: Books, member: int) -> None:
+def hand_over(books: ClearingBooks, member: int) -> None:
     """Sell the positions to the successor, and turn the money in the sellers' pools into cash."""
     case = books.default_cases.put(member, books.default_cases[member])
     case.margins_ahead = {account: {} for account in sorted(paused_accounts(books, member))}
@@ -63,7 +63,7 @@ def hand_over(books: Books, member: int) -> None:
             books.general.warned.drop(balance)
 
 
-def move_margins(books: Books, member: int) -> None:
+def move_margins(books: ClearingBooks, member: int) -> None:
     """Queue what the pools lack of the books' amounts. The engine has moved the positions."""
     by_shard = defaultdict(list)
     for account, amounts in sorted(books.default_cases[member].margins_ahead.items()):
@@ -76,7 +76,7 @@ def move_margins(books: Books, member: int) -> None:
             books.command("transfer", reason_of(books, member), is_funded=True, **terms)
 
 
-def catch_up(books: Books, member: int) -> None:
+def catch_up(books: ClearingBooks, member: int) -> None:
     """Follow the engine again. It pays the deficit of a wallet without positions from cash."""
     case = books.default_cases.put(member, books.default_cases[member])
     for account, amounts in case.margins_ahead.items():
@@ -85,7 +85,7 @@ def catch_up(books: Books, member: int) -> None:
     case.margins_ahead = {}
 
 
-def set_aside(books: Books, effect: Effect | None, event: Event) -> bool:
+def set_aside(books: ClearingBooks, effect: QueuedCommand | None, event: Event) -> bool:
     """Whether an event reports on a pool in which the books are ahead of it."""
     if not isinstance(event, MarginMoved | MarginWarning | PositionAdjusted):
         return False
@@ -105,7 +105,7 @@ def set_aside(books: Books, effect: Effect | None, event: Event) -> bool:
     return False
 
 
-def pass_on(books: Books, event: VariationSettled) -> None:
+def pass_on(books: ClearingBooks, event: VariationSettled) -> None:
     """The books have applied a payment. A defaulter's pool no longer takes any."""
     account, key, amount = event.account_id, event.instrument_id, event.amount
     member = books.market.accounts[account].member_id
@@ -121,7 +121,7 @@ def pass_on(books: Books, event: VariationSettled) -> None:
         _add(books, case, successor, key, amount)
 
 
-def _positions(books: Books, member: int) -> dict[int, list[tuple[int, int]]]:
+def _positions(books: ClearingBooks, member: int) -> dict[int, list[tuple[int, int]]]:
     """The member's own accounts and their quantities, by perpetual."""
     found = defaultdict(list)
     for (account, unit), qty in holdings(books, house_accounts(books, member)).items():
@@ -130,10 +130,12 @@ def _positions(books: Books, member: int) -> dict[int, list[tuple[int, int]]]:
     return found
 
 
-def _sell(books: Books, member: int, perpetual: Instrument, sellers: list[tuple[int, int]]) -> None:
+def _sell(
+    books: ClearingBooks, member: int, perpetual: Instrument, sellers: list[tuple[int, int]]
+) -> None:
     case, successor = books.default_cases[member], books.defaulted[member][1]
     key, unit, name = perpetual.instrument_id, unit_of(perpetual), books.market.members[member]
-    price, legs = Prices(books, case).of(perpetual), []
+    price, legs = CloseOutPrices(books, case).of(perpetual), []
     for account, qty in sellers:
         cost, value = books.perpetual_costs.get((account, key), 0), qty * value_at(perpetual, price)
         futures.book_gain(books, case, perpetual, account, value - cost)
@@ -151,20 +153,20 @@ def _sell(books: Books, member: int, perpetual: Instrument, sellers: list[tuple[
         books.queue_transfer(f"close-out {name}", legs[start : start + 2 * SELLERS_MAX], terms)
 
 
-def _add(books: Books, case: DefaultCase, account: int, key: int, amount: int) -> None:
+def _add(books: ClearingBooks, case: DefaultCase, account: int, key: int, amount: int) -> None:
     """Book a move of cash into a pool, ahead of the engine."""
     books.add_margin(account, key, amount)
     _note(books, case, account, key, amount)
 
 
-def _note(books: Books, case: DefaultCase, account: int, key: int, amount: int) -> None:
+def _note(books: ClearingBooks, case: DefaultCase, account: int, key: int, amount: int) -> None:
     key = (
         _wallet(books, key) if account in case.accounts else key
     )  # the defaulter has no other pool
     case.margins_ahead[account][key] = case.margins_ahead[account].get(key, 0) + amount
 
 
-def _wallet(books: Books, key: int) -> int:
+def _wallet(books: ClearingBooks, key: int) -> int:
     """The first of the perpetuals that share a wallet with one."""
     listed, shard = books.market.instruments, books.shard_of(key)
     same = (x for x in books.market.perpetuals if listed[x].currency == listed[key].currency)

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from exchange.model.enums import AssetClass
 from exchange.services.clearing.accounts import interest
 from exchange.services.clearing.assets import corporate_actions
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import DefaultCase
 from exchange.services.clearing.defaults.close_out import accrued
 from exchange.services.clearing.defaults.parties import (
@@ -21,12 +21,12 @@ from exchange.services.clearing.defaults.parties import (
     reason_of,
     unported,
 )
-from exchange.services.clearing.defaults.prices import Prices
+from exchange.services.clearing.defaults.prices import CloseOutPrices
 
 NAME_CHARS_MAX = 32
 
 
-def new_names(books: Books, member: int) -> dict[int, str]:
+def new_names(books: ClearingBooks, member: int) -> dict[int, str]:
     """Of the accounts that are still to be opened. A name that is taken gets a number."""
     market, opened = books.market, books.default_cases[member].opened
     successor = market.accounts[books.defaulted[member][1]].member_id
@@ -45,7 +45,7 @@ def new_names(books: Books, member: int) -> dict[int, str]:
     return found
 
 
-def open_accounts(books: Books, member: int) -> bool:
+def open_accounts(books: ClearingBooks, member: int) -> bool:
     """Queue the new accounts; returns whether any were missing."""
     names, successor = new_names(books, member), books.defaulted[member][1]
     for key, name in names.items():
@@ -53,21 +53,21 @@ def open_accounts(books: Books, member: int) -> bool:
     return bool(names)
 
 
-def note_opened(books: Books, old: int, new: int) -> None:
+def note_opened(books: ClearingBooks, old: int, new: int) -> None:
     """Apply a new account. It gets the controls of the old one before any money."""
     member = books.market.accounts[old].member_id
     books.default_cases.put(member, books.default_cases[member]).opened[old] = new
     books.command("copy_controls", reason_of(books, member), old=old, new=new)
 
 
-def note_unvalued(books: Books, member: int) -> None:
+def note_unvalued(books: ClearingBooks, member: int) -> None:
     """The waterfall is to find the deficits of the customers that have yet to move."""
     case = books.default_cases.put(member, books.default_cases[member])
     known = {family[0] for family in case.unvalued} | books.ported.keys()
     case.unvalued += [family for family in families(books, member) if family[0] not in known]
 
 
-def port(books: Books, member: int) -> None:
+def port(books: ClearingBooks, member: int) -> None:
     """Queue the move of each customer's balances and users, and carry over its dividends."""
     case, market = books.default_cases.put(member, books.default_cases[member]), books.market
     moves = {key: books.ported.put(key, case.opened[key]) for key in unported(books, member)}
@@ -96,7 +96,7 @@ def port(books: Books, member: int) -> None:
     books.command("move_users", reason_of(books, member), moves=sorted(moves.items()))
 
 
-def forward(books: Books, accounts: list[int], case: DefaultCase) -> None:
+def forward(books: ClearingBooks, accounts: list[int], case: DefaultCase) -> None:
     """Queue the move of all that ported accounts have. Dated futures need a price."""
     for old in books.general.reversed.keys() & accounts:
         books.general.reversed.put(books.ported[old], 1)
@@ -105,15 +105,15 @@ def forward(books: Books, accounts: list[int], case: DefaultCase) -> None:
     for account, unit in dict.fromkeys([*books.totals(accounts), *hedges]):
         prices, security = futures.setdefault(account, []), books.market.security(unit)
         if security and security.asset_class == AssetClass.FUTURE:
-            prices.append((security.instrument_id, Prices(books, case).of(security)))
+            prices.append((security.instrument_id, CloseOutPrices(books, case).of(security)))
     for old, prices in futures.items():
         reason = reason_of(books, books.market.accounts[old].member_id)
         books.command("port_balances", reason, old=old, new=books.ported[old], prices=prices)
 
 
-def worths(books: Books, case: DefaultCase) -> list[tuple[list[int], Counter[str]]]:
+def worths(books: ClearingBooks, case: DefaultCase) -> list[tuple[list[int], Counter[str]]]:
     """What each of the `unvalued` customers is worth, by asset."""
-    market, prices = books.market, Prices(books, case)
+    market, prices = books.market, CloseOutPrices(books, case)
     mains = {key: family[0] for family in case.unvalued for key in family}
     found: defaultdict[int, Counter[str]] = defaultdict(Counter)
     pools = Counter({key: n for key, n in books.in_perpetuals.items() if key[0] in mains})
@@ -135,7 +135,7 @@ def worths(books: Books, case: DefaultCase) -> list[tuple[list[int], Counter[str
     return [(family, found[family[0]]) for family in case.unvalued]
 
 
-def net(worth: Counter[str], prices: Prices) -> Counter[str]:
+def net(worth: Counter[str], prices: CloseOutPrices) -> Counter[str]:
     """Set debts off against assets, where there is a rate."""
     left = {unit: Fraction(amount) for unit, amount in worth.items()}
     for debt in sorted(-worth):

@@ -17,14 +17,14 @@ from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import ONE, value_at
 from exchange.services.clearing.assets.exercises import contract_size
 from exchange.services.clearing.books import valuation_price
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import DefaultCase
 from exchange.services.clearing.defaults.parties import holdings, house_accounts, unported
 
 STATED_MAX = 200
 
 
-def parse_prices(books: Books, given: Iterable[str]) -> dict[int, int]:
+def parse_prices(books: ClearingBooks, given: Iterable[str]) -> dict[int, int]:
     """SYMBOL=PRICE, by instrument. Raises ClientFault."""
     found = {}
     for symbol, value in _pairs(given, "prices", "SYMBOL=PRICE, such as ABC=70").items():
@@ -33,7 +33,7 @@ def parse_prices(books: Books, given: Iterable[str]) -> dict[int, int]:
     return found
 
 
-def parse_rates(books: Books, given: Iterable[str]) -> dict[str, int]:
+def parse_rates(books: ClearingBooks, given: Iterable[str]) -> dict[str, int]:
     """BASE/QUOTE=RATE, in cash units. Raises ClientFault."""
     found, form = {}, "BASE/QUOTE=RATE, such as EUR/USD=1.08"
     for name, value in _pairs(given, "rates", form).items():
@@ -51,7 +51,7 @@ def parse_rates(books: Books, given: Iterable[str]) -> dict[str, int]:
     return found
 
 
-def _assets(books: Books) -> set[str]:
+def _assets(books: ClearingBooks) -> set[str]:
     found = {unit for _, unit in books.settled if not unit.startswith("#")}
     found.update(books.market.pairs, (one.currency for one in books.market.instruments.values()))
     return found | {one.currency for case in books.default_cases.values() for one in case.claims}
@@ -70,7 +70,7 @@ def _pairs(given: Iterable[str], field: str, form: str) -> dict[str, str]:
     return found
 
 
-class _Quote(NamedTuple):
+class _CloseOutRate(NamedTuple):
     """An exchange rate for a default's close-out: stated by staff, or a spot pair's price."""
 
     base: str
@@ -79,13 +79,13 @@ class _Quote(NamedTuple):
     pair: Instrument | None = None
 
 
-class Prices:
+class CloseOutPrices:
     """The prices and exchange rates at which one defaulted member is closed out.
 
     `rate_pairs` are the spot pairs that have given a rate.
     """
 
-    def __init__(self, books: Books, case: DefaultCase) -> None:
+    def __init__(self, books: ClearingBooks, case: DefaultCase) -> None:
         self._books, self._case = books, case
         self.rate_pairs: set[int] = set()
 
@@ -112,7 +112,7 @@ class Prices:
 
     def rate(self, base: str, quote: str, amount: int) -> Fraction:
         """Along the shortest chain of quotes that hold for an amount of `base`; 0 = unknown."""
-        chains: dict[str, tuple[Fraction, list[_Quote]]] = {base: (Fraction(1), [])}
+        chains: dict[str, tuple[Fraction, list[_CloseOutRate]]] = {base: (Fraction(1), [])}
         reached = [base]
         for asset in reached:  # it grows
             for other in sorted(self._quotes[asset], key=lambda x: x != quote):
@@ -128,7 +128,9 @@ class Prices:
         self.rate_pairs.update(step.pair.instrument_id for step in chain if step.pair)
         return rate
 
-    def _step(self, asset: str, to: str, amount: Fraction, chain: list[_Quote]) -> _Quote | None:
+    def _step(
+        self, asset: str, to: str, amount: Fraction, chain: list[_CloseOutRate]
+    ) -> _CloseOutRate | None:
         for one in self._quotes[asset][to]:
             is_cross = chain and chain[-1].base == one.base and one.base in self._listed
             if is_cross and chain[-1].is_stated != one.is_stated:
@@ -157,33 +159,33 @@ class Prices:
         return {x: found[x] or [market.instruments[key]] for x, key in sorted(market.pairs.items())}
 
     @cached_property
-    def _quotes(self) -> defaultdict[str, dict[str, list[_Quote]]]:
+    def _quotes(self) -> defaultdict[str, dict[str, list[_CloseOutRate]]]:
         """By both assets, in either order. Stated ones come first."""
         quotes = []
         for name, stated in sorted(self._case.rates.items()):
             base, currency = name.split("/")
-            quotes.append((currency, _Quote(base, Fraction(stated, ONE), is_stated=True)))
+            quotes.append((currency, _CloseOutRate(base, Fraction(stated, ONE), is_stated=True)))
         for base, pairs in self._listed.items():
             for pair in pairs:
                 if (rate := Fraction(self.value(pair), pair.base_scale)) > 0:
                     is_stated = pair.instrument_id in self._case.prices
-                    quotes.append((pair.currency, _Quote(base, rate, is_stated, pair)))
-        found = defaultdict[str, dict[str, list[_Quote]]](dict)
+                    quotes.append((pair.currency, _CloseOutRate(base, rate, is_stated, pair)))
+        found = defaultdict[str, dict[str, list[_CloseOutRate]]](dict)
         for currency, one in sorted(quotes, key=lambda x: not x[1].is_stated):
             found[one.base].setdefault(currency, []).append(one)
             found[currency].setdefault(one.base, []).append(one)
         return found
 
 
-def fix(books: Books, member: int) -> None:
+def fix(books: ClearingBooks, member: int) -> None:
     """Keep the prices of this moment for the steps that wait for the engine."""
     case, listed = books.default_cases.put(member, books.default_cases[member]), books.market
-    prices = Prices(books, case)
+    prices = CloseOutPrices(books, case)
     case.fixed = {key: prices.of(listed.instruments[key]) for key in used(books, member)}
     case.date = books.head.date
 
 
-def doubt(books: Books, member: int) -> tuple[str, int]:
+def doubt(books: ClearingBooks, member: int) -> tuple[str, int]:
     """Why the close-out has to wait for a price, or ""; and when to look again, or 0."""
     case = books.default_cases[member]
     if (case.prices or case.rates) and case.date != books.head.date:
@@ -203,7 +205,7 @@ def doubt(books: Books, member: int) -> tuple[str, int]:
     return "", 0
 
 
-def _doubt(books: Books, instrument: Instrument, qty: int) -> tuple[str, int]:
+def _doubt(books: ClearingBooks, instrument: Instrument, qty: int) -> tuple[str, int]:
     market, key = books.market, instrument.instrument_id
     if key in market.perpetuals:
         return f"the index of {instrument.symbol} is stale" if key in market.lapsed else "", 0
@@ -219,10 +221,13 @@ def _doubt(books: Books, instrument: Instrument, qty: int) -> tuple[str, int]:
     return why, 0
 
 
-def used(books: Books, member: int) -> dict[int, int]:
+def used(books: ClearingBooks, member: int) -> dict[int, int]:
     """The instruments whose prices decide who pays what, and for which quantities."""
     market, found = books.market, Counter[int]()
-    stated, prices = books.default_cases[member].prices, Prices(books, books.default_cases[member])
+    stated, prices = (
+        books.default_cases[member].prices,
+        CloseOutPrices(books, books.default_cases[member]),
+    )
     for unit, amount in _valued(books, member):
         if (security := market.security(unit)) and can_move(books, security):
             found[security.instrument_id] += amount
@@ -239,12 +244,12 @@ def used(books: Books, member: int) -> dict[int, int]:
     return +found
 
 
-def can_move(books: Books, security: Instrument) -> bool:
+def can_move(books: ClearingBooks, security: Instrument) -> bool:
     """A perpetual can be transferred from rules version 11."""
     return security.instrument_id not in books.market.perpetuals or books.has_rules_11(security)
 
 
-def _valued(books: Books, member: int) -> Iterator[tuple[str, int]]:
+def _valued(books: ClearingBooks, member: int) -> Iterator[tuple[str, int]]:
     """All that is the member's, and what those of its customers have who may be in deficit."""
     own = house_accounts(books, member)
     held, valued = holdings(books, own + unported(books, member)), set(own)

@@ -35,8 +35,8 @@ from exchange.services.clearing import fields
 from exchange.services.clearing.accounts import charges
 from exchange.services.clearing.assets import corporate_actions
 from exchange.services.clearing.books import fenced
-from exchange.services.clearing.books.ledger import Books, Plan
-from exchange.services.clearing.books.records import DefaultCase, Effect, Leg
+from exchange.services.clearing.books.open_state import ClearingBooks, Plan
+from exchange.services.clearing.books.records import DefaultCase, Leg, QueuedCommand
 from exchange.services.clearing.defaults import futures, perpetuals, porting, prices, underway
 from exchange.services.clearing.defaults.close_out import (
     close_out,
@@ -61,7 +61,7 @@ RECHECK_NS = 60 * NS_PER_S
 _WAITING = frozenset({"prices", "funds"})
 
 
-def declare(books: Books, request: pb.ClearingDefault) -> Plan:
+def declare(books: ClearingBooks, request: pb.ClearingDefault) -> Plan:
     """Check a declaration. A repeat replaces the successor, prices and rates."""
     market = books.market
     member, successor = map(market.member, (request.member, request.successor))
@@ -109,7 +109,7 @@ def declare(books: Books, request: pb.ClearingDefault) -> Plan:
     return apply
 
 
-def _change_since_check(books: Books, member: int, case: DefaultCase) -> str:
+def _change_since_check(books: ClearingBooks, member: int, case: DefaultCase) -> str:
     """Why a checked declaration can no longer take effect at once; "" if it can."""
     if not underway.is_level(books, member):
         return underway.NOT_LEVEL
@@ -128,7 +128,7 @@ def _margins(amounts: Mapping[int, str]) -> dict[int, int]:
     return {key: fields.number(amount, "margins") for key, amount in sorted(amounts.items())}
 
 
-def follow(books: Books, events: Iterable[Event], effect: Effect | None) -> bool:
+def follow(books: ClearingBooks, events: Iterable[Event], effect: QueuedCommand | None) -> bool:
     """Note what a command, which may be an `effect`, means for defaults. True = `advance`."""
     touched, price = set(), 0
     for event in events:
@@ -159,7 +159,7 @@ def follow(books: Books, events: Iterable[Event], effect: Effect | None) -> bool
     return True
 
 
-def recover(books: Books, members: Iterable[int]) -> None:
+def recover(books: ClearingBooks, members: Iterable[int]) -> None:
     """Use the money that has reached defaulters now, without waiting for queued commands."""
     for member in sorted(members):
         case, step = books.default_cases[member], books.defaulted[member][0]
@@ -173,7 +173,7 @@ def recover(books: Books, members: Iterable[int]) -> None:
             _go(books, member, "gather" if step == "done" else step)
 
 
-def follow_kill_switch(books: Books, event: KillSwitchChanged) -> None:
+def follow_kill_switch(books: ClearingBooks, event: KillSwitchChanged) -> None:
     """Apply one of the home shard. That of a repeated declaration counts only with it."""
     member = event.target_id
     case = books.default_cases.get(member) if event.scope == KillScope.MEMBER else None
@@ -181,7 +181,7 @@ def follow_kill_switch(books: Books, event: KillSwitchChanged) -> None:
         books.default_cases.put(member, case).is_released = not event.engaged
 
 
-def answer(books: Books, effect: Effect, outcome: pb.ClearingCommandOutcome) -> None:
+def answer(books: ClearingBooks, effect: QueuedCommand, outcome: pb.ClearingCommandOutcome) -> None:
     """Apply what a command has read from the engines."""
     if effect.action == "check_successor":
         member = effect.arguments["member"]
@@ -200,7 +200,7 @@ def answer(books: Books, effect: Effect, outcome: pb.ClearingCommandOutcome) -> 
             books.transfer(effect.reason, legs, shard=to, is_funded=True)
 
 
-def fall_due(books: Books) -> None:
+def fall_due(books: ClearingBooks) -> None:
     """Try again the close-outs whose wait has run out."""
     if due := [member for member, at_ns in books.close_outs_due.items() if at_ns <= books.now_ns]:
         for member in due:
@@ -208,7 +208,7 @@ def fall_due(books: Books) -> None:
         advance(books)
 
 
-def advance(books: Books) -> None:
+def advance(books: ClearingBooks) -> None:
     """Take all steps that can be taken. Running defaults go first, as they use up funds."""
     default.advance(books)
     if books.to_forward and not fenced.sendable(books):
@@ -230,31 +230,31 @@ def rate_wait(member: str, missing: set[str]) -> str:
     )
 
 
-def _is_idle(books: Books, member: int) -> bool:
+def _is_idle(books: ClearingBooks, member: int) -> bool:
     """A refused command holds up only its own default."""
     own = reasons_of(books, member)
     return not (fenced.sendable(books) or any(x.reason in own for x in books.effects.values()))
 
 
-def _go(books: Books, member: int, step: str) -> None:
+def _go(books: ClearingBooks, member: int, step: str) -> None:
     if step in {"prices", "done"}:
         books.default_cases.put(member, books.default_cases[member]).fixed = {}
     books.defaulted.put(member, (step, books.defaulted[member][1]))
     books.close_outs_due.drop(member)
 
 
-def _wait(books: Books, member: int, why: str, due_ns: int) -> None:
+def _wait(books: ClearingBooks, member: int, why: str, due_ns: int) -> None:
     name = books.market.members[member]
     books.price_waits.put(("default", member), f"the close-out of {name} waits, as {why}")
     if due_ns:
         books.close_outs_due.put(member, due_ns)
 
 
-def _has_lost_successor(books: Books, member: int) -> bool:
+def _has_lost_successor(books: ClearingBooks, member: int) -> bool:
     return books.market.accounts[books.defaulted[member][1]].member_id in books.defaulted
 
 
-def _can_start(books: Books, member: int) -> bool:
+def _can_start(books: ClearingBooks, member: int) -> bool:
     why, due_ns = prices.doubt(books, member)
     if _has_lost_successor(books, member):
         why = "its successor is in default; name another with `exctl clearing default`"
@@ -264,14 +264,14 @@ def _can_start(books: Books, member: int) -> bool:
     return not why
 
 
-def _check(books: Books, member: int) -> None:
+def _check(books: ClearingBooks, member: int) -> None:
     if _can_start(books, member):
         terms = {"fences": True} if books.default_cases[member].is_fenced else {}
         books.command("check_successor", reason_of(books, member), member=member, **terms)
         _go(books, member, "funds")
 
 
-def _transfer(books: Books, member: int) -> None:
+def _transfer(books: ClearingBooks, member: int) -> None:
     if not _can_start(books, member):
         return
     if books.default_cases[member].is_fenced:
@@ -287,13 +287,13 @@ def _transfer(books: Books, member: int) -> None:
     _go(books, member, "gather")
 
 
-def _close_out(books: Books, member: int) -> None:
+def _close_out(books: ClearingBooks, member: int) -> None:
     close_out(books, member)
     if books.shards:
         books.command("spread_margin", reason_of(books, member), account=books.defaulted[member][1])
 
 
-def _take_over(books: Books, member: int) -> None:
+def _take_over(books: ClearingBooks, member: int) -> None:
     """Decide who pays what at the prices of this moment. Customers stay in their accounts."""
     books.price_waits.drop(("default", member))
     prices.fix(books, member)
@@ -308,12 +308,12 @@ def _take_over(books: Books, member: int) -> None:
     corporate_actions.declare_owed(books)  # at the successor's withholding rate
 
 
-def _move_margins(books: Books, member: int) -> None:
+def _move_margins(books: ClearingBooks, member: int) -> None:
     perpetuals.move_margins(books, member)
     _go(books, member, "port")
 
 
-def _port(books: Books, member: int) -> None:
+def _port(books: ClearingBooks, member: int) -> None:
     perpetuals.catch_up(books, member)
     if _has_lost_successor(books, member):
         books.default_cases[member].is_recovery = False
@@ -326,7 +326,7 @@ def _port(books: Books, member: int) -> None:
         _go(books, member, "gather")
 
 
-def _gather(books: Books, member: int) -> None:
+def _gather(books: ClearingBooks, member: int) -> None:
     futures.catch_up(books, member)
     if not books.default_cases[member].is_recovery and has_positions(books, member):
         _go(books, member, "prices")  # a liquidation or bust has crossed the close-out
@@ -337,7 +337,7 @@ def _gather(books: Books, member: int) -> None:
     _go(books, member, "cover")
 
 
-def _cover(books: Books, member: int) -> None:
+def _cover(books: ClearingBooks, member: int) -> None:
     _run_waterfall(books, member)
     if books.default_cases[member].is_settled:
         name = books.market.members[member]
@@ -346,7 +346,7 @@ def _cover(books: Books, member: int) -> None:
     run_calls(books)
 
 
-def _run_waterfall(books: Books, member: int) -> None:
+def _run_waterfall(books: ClearingBooks, member: int) -> None:
     waterfall, name = Waterfall(books, member), books.market.members[member]
     waterfall.use_own_money()
     case, refunds = books.default_cases[member], refund_wait(books, member)
@@ -359,7 +359,7 @@ def _run_waterfall(books: Books, member: int) -> None:
         books.price_waits.drop(("default", member))
 
 
-def _review(books: Books, member: int) -> None:
+def _review(books: ClearingBooks, member: int) -> None:
     case = books.default_cases[member]
     if case.is_settled and case.is_released:
         books.default_cases.drop(member)

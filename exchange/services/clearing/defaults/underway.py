@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from exchange.model.market.default_fence import DefaultFence
 from exchange.services.clearing.assets import ex_date_holds
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.defaults.parties import reason_of, reasons_of
 
 NOT_LEVEL = (
@@ -19,13 +19,13 @@ _PORTING = frozenset({"pools", "port", "gather"})
 """A default leaves `gather` once its customers and their users have moved."""
 
 
-def can_fence(books: Books) -> bool:
+def can_fence(books: ClearingBooks) -> bool:
     """Whether every shard has fences."""
     shards = books.shards.values() or [0]
     return all(books.has_rules_12(shard) for shard in shards)
 
 
-def is_level(books: Books, defaulter: int) -> bool:
+def is_level(books: ClearingBooks, defaulter: int) -> bool:
     """Whether the books know every position as it will be after the queued commands.
 
     A new `defaulter` must also have the customers of the defaults in which it is the successor.
@@ -41,7 +41,7 @@ def is_level(books: Books, defaulter: int) -> bool:
     return not (queued & _MOVE_POSITIONS or ex_date_holds.awaiting_engine(books) - refused)
 
 
-def _is_porting_to(books: Books, member: int, successor: int) -> bool:
+def _is_porting_to(books: ClearingBooks, member: int, successor: int) -> bool:
     """A command that a fence has refused is sent again by itself; others wait for staff."""
     (step, account), own = books.defaulted[member], reasons_of(books, member)
     if step not in _PORTING or books.market.accounts[account].member_id != successor:
@@ -49,7 +49,7 @@ def _is_porting_to(books: Books, member: int, successor: int) -> bool:
     return not any(x.error and not x.was_fenced and x.reason in own for x in books.effects.values())
 
 
-def still_needed(fence: DefaultFence, books: Books) -> DefaultFence:
+def still_needed(fence: DefaultFence, books: ClearingBooks) -> DefaultFence:
     """A fence without the members that are closed out, and without payers once all have paid."""
     effects = books.effects.values()
     if any(x.legs and x.reason.startswith(("default ", "close-out ")) for x in effects):

@@ -8,17 +8,22 @@ from typing import NamedTuple
 
 from exchange.services.clearing.amounts import apportion
 from exchange.services.clearing.books import insured_losses
-from exchange.services.clearing.books.ledger import Books
-from exchange.services.clearing.books.records import Claim, Cover, House, Leg
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import (
+    HouseAccount,
+    Leg,
+    MemberCollateral,
+    WaterfallClaim,
+)
 from exchange.services.clearing.defaults import porting
 from exchange.services.clearing.defaults.parties import holdings, house_accounts, name_of
-from exchange.services.clearing.defaults.prices import Prices
+from exchange.services.clearing.defaults.prices import CloseOutPrices
 
 CAPITAL, FUND, ASSESSMENT = "house capital", "survivors' fund", "assessment"
 _COLLATERAL = {"margin": "defaulter's margin", "default_fund": "defaulter's fund"}
 
 
-class Share(NamedTuple):
+class LossShare(NamedTuple):
     """The part of a default's loss that one party bears in one layer of the waterfall."""
 
     layer: str
@@ -37,15 +42,18 @@ class Waterfall:
         missing: the rates without which nobody else may be charged, as BASE/QUOTE.
     """
 
-    def __init__(self, books: Books, member: int) -> None:
+    def __init__(self, books: ClearingBooks, member: int) -> None:
         self._books, self._member, self._name = books, member, books.market.members[member]
         self._case = books.default_cases.put(member, books.default_cases[member])
-        self.prices, self._accounts = Prices(books, self._case), house_accounts(books, member)
+        self.prices, self._accounts = (
+            CloseOutPrices(books, self._case),
+            house_accounts(books, member),
+        )
         self._first = self._accounts[0]
         held = {unit for _, unit in holdings(books, self._accounts) if not unit.startswith("#")}
         self._units = held | {unit for key, unit in books.covers if key == member}
         self._units.update(claim.currency for claim in self._case.claims)
-        self.shares: list[Share] = []
+        self.shares: list[LossShare] = []
         self.missing: set[str] = set()
 
     def use_own_money(self) -> None:
@@ -104,7 +112,7 @@ class Waterfall:
             cash = +Counter({key: self._books.free_total(key, unit) for key in self._accounts})
             if cash:
                 legs = [Leg(key, unit, -amount) for key, amount in cash.items()]
-                self._books.post("default", "held as margin", legs, House.MARGIN)
+                self._books.post("default", "held as margin", legs, HouseAccount.MARGIN)
                 self._cover(self._member, unit).margin += cash.total()
 
     def _guarantee_customers(self) -> None:
@@ -142,10 +150,12 @@ class Waterfall:
             self._move("defaulter's cash", unit, {key: amount})
             self._note_cash(key, unit, amount)
         for purpose, layer in _COLLATERAL.items():
-            posted = getattr(self._books.covers.get((self._member, unit), Cover()), purpose)
+            posted = getattr(
+                self._books.covers.get((self._member, unit), MemberCollateral()), purpose
+            )
             if amount := part(posted):
                 setattr(self._cover(self._member, unit), purpose, posted - amount)
-                self._move(layer, unit, {House[purpose.upper()]: amount})
+                self._move(layer, unit, {HouseAccount[purpose.upper()]: amount})
                 self._note(layer, self._name, unit, amount)
 
     def _convert(self, asset: str, debt: str) -> None:
@@ -172,10 +182,10 @@ class Waterfall:
             for (key, currency), cover in books.covers.items()
             if currency == unit and key not in books.defaulted
         }
-        capital = {0: max(books.total(House.CAPITAL, unit), 0)}
+        capital = {0: max(books.total(HouseAccount.CAPITAL, unit), 0)}
         for layer, means in ((CAPITAL, capital), (FUND, funds), (ASSESSMENT, funds)):
             if amount := min(self._deficit(unit), sum(means.values())):
-                claim = Claim(layer, unit, apportion(amount, means))
+                claim = WaterfallClaim(layer, unit, apportion(amount, means))
                 self._case.claims.append(claim)
                 self._book(claim, claim.amounts, 1)
 
@@ -189,10 +199,10 @@ class Waterfall:
                 claim.amounts = dict(Counter(claim.amounts) - Counter(parts))
         self._case.claims = [claim for claim in self._case.claims if claim.amounts]
 
-    def _book(self, claim: Claim, parts: dict[int, int], sign: int) -> None:
+    def _book(self, claim: WaterfallClaim, parts: dict[int, int], sign: int) -> None:
         market, sources = self._books.market, Counter[int]()
         layer = claim.layer if sign > 0 else f"{claim.layer} repaid"
-        house = {CAPITAL: House.CAPITAL, FUND: House.DEFAULT_FUND}.get(claim.layer)
+        house = {CAPITAL: HouseAccount.CAPITAL, FUND: HouseAccount.DEFAULT_FUND}.get(claim.layer)
         for key, amount in parts.items():
             sources[house or claim.account or market.accounts_of[key][0]] += sign * amount
             if claim.layer == FUND:
@@ -206,14 +216,14 @@ class Waterfall:
 
     def _note(self, layer: str, party: str, unit: str, amount: int) -> None:
         if amount > 0:
-            self.shares.append(Share(layer, party, unit, amount))
+            self.shares.append(LossShare(layer, party, unit, amount))
 
     def _note_cash(self, account: int, unit: str, amount: int) -> None:
         self._note("defaulter's cash", name_of(self._books.market, account), unit, amount)
 
-    def _cover(self, member: int, unit: str) -> Cover:
+    def _cover(self, member: int, unit: str) -> MemberCollateral:
         covers = self._books.covers
-        return covers.put((member, unit), covers.get((member, unit), Cover()))
+        return covers.put((member, unit), covers.get((member, unit), MemberCollateral()))
 
     def _deficit(self, unit: str) -> int:
         return max(-self._books.free_total(self._first, unit), 0)
@@ -225,6 +235,6 @@ class Waterfall:
         return self._deficit(unit) + self._claimed(unit)
 
     def _means(self, unit: str) -> int:
-        cover = self._books.covers.get((self._member, unit), Cover())
+        cover = self._books.covers.get((self._member, unit), MemberCollateral())
         cash = sum(max(self._books.free_total(key, unit), 0) for key in self._accounts)
         return cash + cover.margin + cover.default_fund

@@ -6,7 +6,7 @@ from exchange.feeds.refdata.records import read_record
 from exchange.model.money.payments import WITHDRAWAL, PaymentPosting
 from exchange.model.store.record_store import StoredRecord
 from exchange.model.venue.findings import some_of
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.defaults.parties import families, house_accounts, name_of
 
 _HANDED_OVER = frozenset({"sending", "unknown", "completed"})
@@ -18,7 +18,7 @@ class _Posting(PaymentPosting, frozen=True):
     state: str = "unknown"
 
 
-def follow_postings(books: Books, record: StoredRecord) -> None:
+def follow_postings(books: ClearingBooks, record: StoredRecord) -> None:
     """A withdrawal counts from just before its debit until its hand-over or refund."""
     for one in read_record(record.namespace, record.key, record.value, list[_Posting]) or ():
         is_debited = one.booked or one.state == "pending"
@@ -28,7 +28,7 @@ def follow_postings(books: Books, record: StoredRecord) -> None:
             books.revocable.drop(one.id)
 
 
-def refund_wait(books: Books, member: int) -> str:
+def refund_wait(books: ClearingBooks, member: int) -> str:
     """What to do about those of a defaulter's own accounts; "" if there are none."""
     own = set(house_accounts(books, member))
     if not (ids := sorted(key for key, account in books.revocable.items() if account in own)):
@@ -39,7 +39,7 @@ def refund_wait(books: Books, member: int) -> str:
     )
 
 
-def customer_notes(books: Books, member: int) -> list[str]:
+def customer_notes(books: ClearingBooks, member: int) -> list[str]:
     """What to do about those of its customers, whose old accounts pay nothing out."""
     theirs = {key for family in families(books, member) for key in family}
     return [

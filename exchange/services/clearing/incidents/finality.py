@@ -15,15 +15,15 @@ from exchange.model.versions.rules_version import RULES_12
 from exchange.services.clearing.accounts.forced_trades import FORCED_FLAGS_MIN, forced_sides
 from exchange.services.clearing.amounts import unit_of
 from exchange.services.clearing.assets.ex_date_holds import being_changed
-from exchange.services.clearing.books.history import Selection
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.history import HistoryFilter
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import Obligation, TradeRow
 
 EXPIRY_MARGIN_NS = 60 * NS_PER_S
 """So that an expiry does not overtake a transfer that is on its way."""
 
 
-def adjustments(books: Books) -> defaultdict[int, list[int]]:
+def adjustments(books: ClearingBooks) -> defaultdict[int, list[int]]:
     """The number of the last trade before each split, ex-date or equalisation, by instrument."""
     found = defaultdict(list)
     for key, number in (*books.splits, *books.equalised):
@@ -34,7 +34,7 @@ def adjustments(books: Books) -> defaultdict[int, list[int]]:
     return found
 
 
-def changed_units(books: Books, trade: TradeRow) -> str:
+def changed_units(books: ClearingBooks, trade: TradeRow) -> str:
     """Why a trade's quantity no longer means what it did, or ""."""
     then, now = books.market.traded(trade), books.market.instruments[trade.instrument]
     if any(key == trade.instrument and trade.number <= last for key, last in books.splits):
@@ -46,13 +46,13 @@ def changed_units(books: Books, trade: TradeRow) -> str:
     return ""
 
 
-class Finality:
+class FinalityCheck:
     """Decides whether trades of an earlier trading day are final or can still be busted.
 
     The books must not change while it is used.
     """
 
-    def __init__(self, books: Books, trades: Sequence[TradeRow]) -> None:
+    def __init__(self, books: ClearingBooks, trades: Sequence[TradeRow]) -> None:
         self._books, self._trades = books, trades
         self._adjustments = adjustments(books)
         self._being_changed = being_changed(books)
@@ -115,7 +115,7 @@ class Finality:
         return f"its settlement date {due} has passed" if due < self._books.head.date else ""
 
     def _read_obligations(self, member: int, due: str) -> defaultdict[int, list[Obligation]]:
-        closed = self._books.history.obligations(Selection(start=due, end=due), member=member)
+        closed = self._books.history.obligations(HistoryFilter(start=due, end=due), member=member)
         found = defaultdict(list)
         for one in (*closed, *self._books.obligations.values()):
             if one.member == member and one.date == due:
@@ -132,7 +132,7 @@ class Finality:
         return ""
 
     def _read_exercises(self, account: int, start: str) -> dict[str, int]:
-        entries = self._books.history.entries(Selection([account], start))
+        entries = self._books.history.entries(HistoryFilter([account], start))
         return {one.unit: one.after_trade for one in entries if one.kind == "exercise"}
 
     def _liquidation(self, trade: TradeRow) -> str:

@@ -19,7 +19,7 @@ from exchange.services.clearing import trades
 from exchange.services.clearing.accounts.charges import orders_of
 from exchange.services.clearing.amounts import unit_of, unit_size
 from exchange.services.clearing.assets import bonds, corporate_actions
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import Leg, TradeRow
 from exchange.services.clearing.books.shard_events import book_id
 from exchange.services.clearing.incidents import register
@@ -33,7 +33,7 @@ def command_key(trade_id: int) -> str:
     return f"undo-{trade_id}-{token_hex(4)}"
 
 
-def reversal(books: Books, trade: TradeRow) -> list[Leg]:
+def reversal(books: ClearingBooks, trade: TradeRow) -> list[Leg]:
     """What returns the quantity, the price and the fees. Interest and commissions follow later."""
     instrument = books.market.traded(trade)
     unit, amount = unit_of(instrument), trade.qty * unit_size(instrument)
@@ -47,7 +47,7 @@ def reversal(books: Books, trade: TradeRow) -> list[Leg]:
     return [leg for leg in legs if leg.amount]
 
 
-def follow(books: Books, request_id: str, shard: int, events: Sequence[ev.Event]) -> bool:
+def follow(books: ClearingBooks, request_id: str, shard: int, events: Sequence[ev.Event]) -> bool:
     """Whether a command is a trade's reversal. If so, book it as a bust."""
     named = _REQUEST_ID.fullmatch(request_id)
     trade = books.history.trade(int(named[1])) if named else None
@@ -64,7 +64,7 @@ def follow(books: Books, request_id: str, shard: int, events: Sequence[ev.Event]
     return True
 
 
-def _moved(books: Books, shard: int, events: Sequence[ev.Event]) -> Iterator[Leg]:
+def _moved(books: ClearingBooks, shard: int, events: Sequence[ev.Event]) -> Iterator[Leg]:
     for event in events:
         if isinstance(event, CashAdjusted):
             yield Leg(event.account_id, event.currency, event.amount)

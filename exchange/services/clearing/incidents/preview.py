@@ -10,13 +10,13 @@ from exchange.api.v1.incident_service_pb2 import IncidentSelection
 from exchange.model.store.shards import shard_number
 from exchange.model.venue.findings import some_of
 from exchange.services.clearing.amounts import text
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import TradeRow
-from exchange.services.clearing.incidents.finality import Finality, changed_units
+from exchange.services.clearing.incidents.finality import FinalityCheck, changed_units
 from exchange.services.clearing.incidents.selection import select
 
 
-class Preview:
+class BustPreview:
     """What busting an incident's selected trades would do, and which cannot be busted.
 
     It raises ClientFault for a bad selection.
@@ -28,7 +28,7 @@ class Preview:
     """
 
     def __init__(
-        self, books: Books, selection: IncidentSelection, last_late_ids: Iterable[int]
+        self, books: ClearingBooks, selection: IncidentSelection, last_late_ids: Iterable[int]
     ) -> None:
         self._books, self._selection = books, selection
         self.trades, self.references = select(books, selection)
@@ -36,7 +36,7 @@ class Preview:
         self.late = {x.id for x in self.trades if x.id <= last_late.get(shard_number(x.id), 0)}
         self.refusals: dict[int, str] = {}
         self.to_bust: list[TradeRow] = []
-        finality = Finality(books, self.trades)
+        finality = FinalityCheck(books, self.trades)
         for trade in reversed(self.trades):
             if refusal := self._refusal(trade, finality):
                 self.refusals[trade.id] = refusal
@@ -44,7 +44,7 @@ class Preview:
                 self.to_bust.append(trade)
                 finality.undone.add(trade.id)
 
-    def _refusal(self, trade: TradeRow, finality: Finality) -> str:
+    def _refusal(self, trade: TradeRow, finality: FinalityCheck) -> str:
         for incident in self._books.incidents.values():
             if trade.id in incident.pending:
                 return f"incident {incident.id} is busting it"

@@ -10,17 +10,17 @@ from exchange.model.versions.stored_format import decode_stored
 from exchange.services.clearing import fields
 from exchange.services.clearing.accounts.charges import orders_of
 from exchange.services.clearing.accounts.forced_trades import forced_sides
-from exchange.services.clearing.books.ledger import Books, Plan
+from exchange.services.clearing.books.open_state import ClearingBooks, Plan
 from exchange.services.clearing.books.records import Incident, PendingBust, TradeRow
 from exchange.services.clearing.books.stored import json_text
 from exchange.services.clearing.books.tables import INCIDENTS
-from exchange.services.clearing.incidents.preview import Preview
+from exchange.services.clearing.incidents.preview import BustPreview
 
 ID_CHARS = 8
 REASON_BYTES_MAX = 150
 
 
-def checked(books: Books, record: pb.ClearingIncident) -> Preview:
+def checked(books: ClearingBooks, record: pb.ClearingIncident) -> BustPreview:
     """The preview that a request confirms. Raises ClientFault."""
     request = record.request
     size = len(request.reason.encode())
@@ -29,7 +29,7 @@ def checked(books: Books, record: pb.ClearingIncident) -> Preview:
         raise invalid("reason", f"{request.reason[:40]!r} {problem}")
     if not request.preview_id:
         raise invalid("preview_id", "is required; take it from a preview that has trades to bust")
-    preview = Preview(books, request.selection, record.last_late_trade_ids)
+    preview = BustPreview(books, request.selection, record.last_late_trade_ids)
     if preview.id != request.preview_id:
         raise fields.refused(
             f"the trades differ from preview {request.preview_id[:40]!r}, so this request busts "
@@ -38,7 +38,7 @@ def checked(books: Books, record: pb.ClearingIncident) -> Preview:
     return preview
 
 
-def open_incident(books: Books, record: pb.ClearingIncident) -> Plan:
+def open_incident(books: ClearingBooks, record: pb.ClearingIncident) -> Plan:
     """Check a request. Its plan returns the incident's id."""
     preview, key = checked(books, record), record.request_id[:ID_CHARS]
     if key in ids(books):
@@ -77,7 +77,7 @@ def _in_bust_order(newest_first: list[TradeRow]) -> list[TradeRow]:
     return sorted(newest_first, key=lambda trade: newest.get(trade.instrument) == trade.id)
 
 
-def note_refusals(books: Books, record: pb.ClearingIncidentRefusals) -> Plan:
+def note_refusals(books: ClearingBooks, record: pb.ClearingIncidentRefusals) -> Plan:
     """Give up on some pending trades."""
 
     def plan() -> str:
@@ -90,12 +90,14 @@ def note_refusals(books: Books, record: pb.ClearingIncidentRefusals) -> Plan:
     return plan
 
 
-def waiting_for(books: Books, trade_id: int) -> Incident | None:
+def waiting_for(books: ClearingBooks, trade_id: int) -> Incident | None:
     """The incident in which a trade is pending. There is at most one."""
     return next((one for one in books.incidents.values() if trade_id in one.pending), None)
 
 
-def resolve(books: Books, trade_id: int, *, refusal: str = "", is_late: bool = False) -> None:
+def resolve(
+    books: ClearingBooks, trade_id: int, *, refusal: str = "", is_late: bool = False
+) -> None:
     """Record that a trade was busted or refused, if an incident waits for it."""
     incident = waiting_for(books, trade_id)
     if incident is None:
@@ -112,7 +114,7 @@ def resolve(books: Books, trade_id: int, *, refusal: str = "", is_late: bool = F
         books.history.add(INCIDENTS, incident.id, incident.number, json_text(incident))
 
 
-def ids(books: Books) -> list[str]:
+def ids(books: ClearingBooks) -> list[str]:
     """Of all incidents, oldest first."""
     books.history.flush()
     finished = books.history.db.execute(sa.select(INCIDENTS.c.id, INCIDENTS.c.number))
@@ -121,7 +123,7 @@ def ids(books: Books) -> list[str]:
     return sorted(numbers, key=numbers.__getitem__)
 
 
-def find(books: Books, key: str) -> Incident:
+def find(books: ClearingBooks, key: str) -> Incident:
     """An open or finished incident. Raises ClientFault."""
     if key in books.incidents:
         return books.incidents[key]

@@ -11,7 +11,7 @@ from exchange.model.units import DAY_NS, TIMESTAMP_MAX_NS
 from exchange.model.venue.findings import some_of
 from exchange.schedule.moments import show_moment
 from exchange.services.clearing import fields
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import TradeRow
 from exchange.services.clearing.calendars import date_at
 from exchange.services.clearing.incidents.finality import adjustments
@@ -22,7 +22,7 @@ INSTRUMENTS_MAX = 400
 DAYS_MAX = 7
 
 
-class Selected(NamedTuple):
+class SelectedTrades(NamedTuple):
     """The unbusted trades that match an incident's criteria, oldest first.
 
     `references` has each instrument's price from which distances count.
@@ -32,11 +32,11 @@ class Selected(NamedTuple):
     references: dict[int, int]
 
 
-def select(books: Books, selection: IncidentSelection) -> Selected:
+def select(books: ClearingBooks, selection: IncidentSelection) -> SelectedTrades:
     """Raises ClientFault."""
     period = _period(selection)
     stated = _stated_prices(books, selection)
-    distance = _Distance(books, _min_distance(selection), stated)
+    distance = _PriceDistanceFilter(books, _min_distance(selection), stated)
     market = books.market
     accounts = set(market.accounts_of[market.member(selection.member)] if selection.member else ())
     first_day = date_at(max(period[0] - DAY_NS, 0), "UTC")  # in any time zone of the books
@@ -53,16 +53,16 @@ def select(books: Books, selection: IncidentSelection) -> Selected:
             problem = f"it has over {TRADES_MAX:,} trades"
             raise invalid("selection", f"{problem}; split it by period or instrument")
     distance.require_references()
-    return Selected(found, distance.references)
+    return SelectedTrades(found, distance.references)
 
 
-class _Distance:
+class _PriceDistanceFilter:
     """An incident's filter on how far a trade's price is from the reference price.
 
     `first_trades` has each instrument's first trade in the period.
     """
 
-    def __init__(self, books: Books, least: Fraction, stated: dict[int, int]) -> None:
+    def __init__(self, books: ClearingBooks, least: Fraction, stated: dict[int, int]) -> None:
         self._books, self._least, self._stated = books, least, stated
         self._adjustments = adjustments(books)
         self.first_trades: dict[int, int] = {}
@@ -118,7 +118,7 @@ def _min_distance(selection: IncidentSelection) -> Fraction:
     return least
 
 
-def _stated_prices(books: Books, selection: IncidentSelection) -> dict[int, int]:
+def _stated_prices(books: ClearingBooks, selection: IncidentSelection) -> dict[int, int]:
     """The reference price of each named instrument; 0 = none."""
     if (count := len(selection.instruments)) > INSTRUMENTS_MAX:
         raise invalid("instruments", f"{count} exceed {INSTRUMENTS_MAX}; split the incident")

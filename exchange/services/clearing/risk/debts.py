@@ -5,7 +5,7 @@ from __future__ import annotations
 from exchange.model.money.risk import AccountType
 from exchange.model.venue.findings import some_of
 from exchange.services.clearing.amounts import text
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.views import owner
 
 _ALARMS = {
@@ -17,7 +17,7 @@ _ALARMS = {
 }
 
 
-def debt_alarms(books: Books) -> dict[str, str]:
+def debt_alarms(books: ClearingBooks) -> dict[str, str]:
     """The text of each alarm; "" clears it."""
     market = books.market
     closed = (member for member, (step, _) in books.defaulted.items() if step == "done")

@@ -10,14 +10,14 @@ from exchange.errors import invalid
 from exchange.model.enums import AssetClass
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import apportion
-from exchange.services.clearing.books.ledger import Books, Plan
-from exchange.services.clearing.books.records import Cover, House, Leg
+from exchange.services.clearing.books.open_state import ClearingBooks, Plan
+from exchange.services.clearing.books.records import HouseAccount, Leg, MemberCollateral
 from exchange.services.clearing.risk.margin import run_calls
 from exchange.services.clearing.settlement.fails import purchase
 from exchange.services.clearing.settlement.netting import defer, settle
 
 
-def declare(books: Books, request: pb.DeclareDefaultRequest) -> Plan:
+def declare(books: ClearingBooks, request: pb.DeclareDefaultRequest) -> Plan:
     """Check a declaration of default."""
     member, successor = map(books.market.member, (request.member, request.successor))
     if member in books.defaulted and books.defaulted[member][0] != "done":
@@ -39,7 +39,7 @@ def declare(books: Books, request: pb.DeclareDefaultRequest) -> Plan:
     return apply
 
 
-def advance(books: Books) -> None:
+def advance(books: ClearingBooks) -> None:
     """Take the next step of each default once the engine has applied the last one.
 
     Trading must have stopped before the close-out, and the close-out's variation margin must be
@@ -55,11 +55,11 @@ def advance(books: Books) -> None:
             run_calls(books)
 
 
-def _is_idle(books: Books) -> bool:
+def _is_idle(books: ClearingBooks) -> bool:
     return all(effect.error for effect in books.effects.values())
 
 
-def _close_out(books: Books, member: int, successor: int) -> None:
+def _close_out(books: ClearingBooks, member: int, successor: int) -> None:
     market, legs = books.market, []
     for one in books.obligations.ordered():
         if one.member == member:
@@ -83,13 +83,13 @@ def _close_out(books: Books, member: int, successor: int) -> None:
     books.post("close-out", market.members[member], legs)
 
 
-def _cover_losses(books: Books, member: int) -> None:
+def _cover_losses(books: ClearingBooks, member: int) -> None:
     for account, unit in books.totals(books.market.accounts_of[member]):
         if books.free_total(account, unit) < 0 and not books.market.security(unit):
             _waterfall(books, member, account, unit)
 
 
-def _waterfall(books: Books, member: int, account: int, currency: str) -> None:
+def _waterfall(books: ClearingBooks, member: int, account: int, currency: str) -> None:
     def draw(layer: str, sources: dict[int, int]) -> int:
         amount = min(-books.free_total(account, currency), sum(sources.values()))
         legs = [Leg(key, currency, -share) for key, share in apportion(amount, sources).items()]
@@ -97,17 +97,19 @@ def _waterfall(books: Books, member: int, account: int, currency: str) -> None:
         return amount
 
     firsts = {key: accounts[0] for key, accounts in books.market.accounts_of.items()}
-    own = books.covers.put((member, currency), books.covers.get((member, currency), Cover()))
+    own = books.covers.put(
+        (member, currency), books.covers.get((member, currency), MemberCollateral())
+    )
     funds = {
         key: cover.default_fund
         for (key, unit), cover in books.covers.items()
         if unit == currency and key not in books.defaulted
     }
     draw("defaulter's cash", {firsts[member]: max(books.free_total(firsts[member], currency), 0)})
-    own.margin -= draw("defaulter's margin", {House.MARGIN: own.margin})
-    own.default_fund -= draw("defaulter's fund", {House.DEFAULT_FUND: own.default_fund})
-    draw("house capital", {House.CAPITAL: books.total(House.CAPITAL, currency)})
-    mutualised = draw("survivors' fund", {House.DEFAULT_FUND: sum(funds.values())})
+    own.margin -= draw("defaulter's margin", {HouseAccount.MARGIN: own.margin})
+    own.default_fund -= draw("defaulter's fund", {HouseAccount.DEFAULT_FUND: own.default_fund})
+    draw("house capital", {HouseAccount.CAPITAL: books.total(HouseAccount.CAPITAL, currency)})
+    mutualised = draw("survivors' fund", {HouseAccount.DEFAULT_FUND: sum(funds.values())})
     for key, share in apportion(mutualised, funds).items():
         books.covers.put((key, currency), books.covers[key, currency]).default_fund -= share
     draw("assessment", {firsts[key]: amount for key, amount in funds.items()})

@@ -13,13 +13,13 @@ from exchange.model.money.risk_event import MarginCall
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.forced import DELEVERAGING, LIQUIDATION
 from exchange.services.clearing.amounts import text
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.calendars import time_text
 
 
 def relay(
-    books: Books, event: MarginCall | MarginWarning | LiquidationOrdered | RunawayAlert
+    books: ClearingBooks, event: MarginCall | MarginWarning | LiquidationOrdered | RunawayAlert
 ) -> None:
     """Queue the notice of an event."""
     if isinstance(event, RunawayAlert):
@@ -53,7 +53,7 @@ def relay(
     books.notify(market.accounts[event.account_id].member_id, f"account_margin.{kind}", data)
 
 
-def relay_deleveraging(books: Books, trade: Trade) -> None:
+def relay_deleveraging(books: ClearingBooks, trade: Trade) -> None:
     """Queue a notice if a trade has deleveraged an account."""
     market = books.market
     if trade.instrument_id not in market.perpetuals or not is_dark(trade.buy.flags):
@@ -73,7 +73,7 @@ def relay_deleveraging(books: Books, trade: Trade) -> None:
     books.notify(order.member_id, "account_margin.deleveraged", data)
 
 
-def _relay_alert(books: Books, alert: RunawayAlert) -> None:
+def _relay_alert(books: ClearingBooks, alert: RunawayAlert) -> None:
     measure, market = RunawayMeasure(alert.measure), books.market
     shown = text if measure in {RunawayMeasure.LOSS, RunawayMeasure.NOTIONAL} else str
     data = {

@@ -17,8 +17,8 @@ from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import BP, text
 from exchange.services.clearing.assets.options import displayed
 from exchange.services.clearing.books.engine_model import EngineModel
-from exchange.services.clearing.books.ledger import Books, Plan
-from exchange.services.clearing.books.records import Cover, House, Leg
+from exchange.services.clearing.books.open_state import ClearingBooks, Plan
+from exchange.services.clearing.books.records import HouseAccount, Leg, MemberCollateral
 from exchange.services.clearing.calendars import end_ns, time_text
 from exchange.services.clearing.risk.option_prices import black
 
@@ -29,7 +29,7 @@ _CONTRACTS = frozenset({AssetClass.FUTURE, AssetClass.OPTION})
 
 
 @dataclass
-class Exposure:
+class MemberExposure:
     """The clearing house's exposure to one member in one currency, and its margin requirement."""
 
     gross: int = 0
@@ -42,13 +42,13 @@ class Exposure:
         return max(self.scenario_loss - self.mark_to_market, 0)
 
 
-def exposures(books: Books, only: int = 0) -> dict[tuple[int, str], Exposure]:
+def exposures(books: ClearingBooks, only: int = 0) -> dict[tuple[int, str], MemberExposure]:
     """By member and currency. Positions on one underlying offset each other.
 
     From rules version 10, options and instruments with margin terms follow the engine's rules.
     """
     market = books.market
-    found = defaultdict(Exposure, {key: Exposure() for key in books.covers})
+    found = defaultdict(MemberExposure, {key: MemberExposure() for key in books.covers})
     positions: Counter[tuple[int, int]] = Counter()
     for one in books.obligations.values():
         instrument = market.instruments[one.instrument]
@@ -86,9 +86,11 @@ def exposures(books: Books, only: int = 0) -> dict[tuple[int, str], Exposure]:
     return {key: found[key] for key in sorted(found) if only in {0, key[0]}}
 
 
-def view(books: Books, key: tuple[int, str], exposure: Exposure) -> pb.ClearingExposure:
+def view(
+    books: ClearingBooks, key: tuple[int, str], exposure: MemberExposure
+) -> pb.ClearingExposure:
     """An exposure with its cover."""
-    (member, currency), cover = key, books.covers.get(key, Cover())
+    (member, currency), cover = key, books.covers.get(key, MemberCollateral())
     requirement = books.rounded(currency, exposure.requirement)
     states = {
         "defaulted": member in books.defaulted,
@@ -111,27 +113,27 @@ def view(books: Books, key: tuple[int, str], exposure: Exposure) -> pb.ClearingE
     )
 
 
-def run_calls(books: Books) -> None:
+def run_calls(books: ClearingBooks) -> None:
     """Call every shortfall. A call that changes keeps its deadline."""
     if not (books.rules.margin_calls or books.covers):
         return
     for key, exposure in exposures(books).items():
         needed = books.rounded(key[1], exposure.requirement) if books.rules.margin_calls else 0
-        _set_call(books, key, needed - books.covers.get(key, Cover()).margin)
+        _set_call(books, key, needed - books.covers.get(key, MemberCollateral()).margin)
 
 
-def deadlines(books: Books) -> dict[tuple[int, str], int]:
+def deadlines(books: ClearingBooks) -> dict[tuple[int, str], int]:
     """When each running call falls overdue."""
     return {key: c.deadline_ns for key, c in books.covers.items() if c.call and not c.is_overdue}
 
 
-def mark_overdue(books: Books, key: tuple[int, str]) -> None:
+def mark_overdue(books: ClearingBooks, key: tuple[int, str]) -> None:
     """Report a missed deadline. Declaring a default is left to an operator."""
     books.covers.put(key, books.covers[key]).is_overdue = True
     _notify(books, key, "overdue")
 
 
-def post_collateral(books: Books, request: pb.PostCollateralRequest) -> Plan:
+def post_collateral(books: ClearingBooks, request: pb.PostCollateralRequest) -> Plan:
     """Check a deposit or return of margin, default fund or house capital."""
     purpose = one_of(request.purpose or "margin", ("margin", "default_fund", "capital"), "purpose")
     currency, amount = request.currency.upper(), fields.number(request.amount, "amount")
@@ -139,15 +141,17 @@ def post_collateral(books: Books, request: pb.PostCollateralRequest) -> Plan:
         raise invalid("currency", f"{currency!r} is not a code such as USD")
     if bool(request.member) == (purpose == "capital"):
         raise invalid("member", "name one for margin and default_fund, and none for capital")
-    account: int = House.TREASURY
+    account: int = HouseAccount.TREASURY
     key = books.market.member(request.member) if request.member else 0, currency
-    cover = books.covers.get(key, Cover())
-    most, returnable = amount, books.total(House.CAPITAL, currency)
+    cover = books.covers.get(key, MemberCollateral())
+    most, returnable = amount, books.total(HouseAccount.CAPITAL, currency)
     if request.member:
         account, returnable = books.market.account(request.member), getattr(cover, purpose)
         most = min(books.free_settled(account, currency), books.free_total(account, currency))
         if purpose == "margin" and amount < 0:
-            returnable -= books.rounded(currency, exposures(books).get(key, Exposure()).requirement)
+            returnable -= books.rounded(
+                currency, exposures(books).get(key, MemberExposure()).requirement
+            )
     if amount < 0 and (case := books.default_cases.get(key[0])) and not case.is_settled:
         raise fields.refused(f"{request.member} gets no collateral back until its default is paid")
     limit = max(most if amount > 0 else returnable, 0)
@@ -155,7 +159,9 @@ def post_collateral(books: Books, request: pb.PostCollateralRequest) -> Plan:
         raise fields.refused(f"cannot move {request.amount} {currency}: {text(limit)} is available")
 
     def apply() -> str:
-        books.post("collateral", purpose, [Leg(account, currency, -amount)], House[purpose.upper()])
+        books.post(
+            "collateral", purpose, [Leg(account, currency, -amount)], HouseAccount[purpose.upper()]
+        )
         if request.member:
             setattr(books.covers.put(key, cover), purpose, getattr(cover, purpose) + amount)
         if purpose == "margin" and cover.call:
@@ -165,8 +171,8 @@ def post_collateral(books: Books, request: pb.PostCollateralRequest) -> Plan:
     return apply
 
 
-def _set_call(books: Books, key: tuple[int, str], shortfall: int) -> None:
-    cover, call = books.covers.get(key, Cover()), max(shortfall, 0)
+def _set_call(books: ClearingBooks, key: tuple[int, str], shortfall: int) -> None:
+    cover, call = books.covers.get(key, MemberCollateral()), max(shortfall, 0)
     if call == cover.call:
         return
     if not cover.call:
@@ -177,7 +183,7 @@ def _set_call(books: Books, key: tuple[int, str], shortfall: int) -> None:
         cover.deadline_ns, cover.is_overdue = 0, False
 
 
-def _notify(books: Books, key: tuple[int, str], state: str) -> None:
+def _notify(books: ClearingBooks, key: tuple[int, str], state: str) -> None:
     (member, currency), cover = key, books.covers[key]
     data = {
         "member": books.market.members[member],
@@ -188,12 +194,12 @@ def _notify(books: Books, key: tuple[int, str], state: str) -> None:
     books.notify(member, f"clearing_margin.{state}", data)
 
 
-def _scan_bp(books: Books, instrument: Instrument) -> int:
+def _scan_bp(books: ClearingBooks, instrument: Instrument) -> int:
     own = books.rules.of(instrument).scan_range_bp
     return books.rules.scan_range_bp if own is None else own
 
 
-def _risk_array(books: Books, instrument: Instrument) -> list[int]:
+def _risk_array(books: ClearingBooks, instrument: Instrument) -> list[int]:
     """The gain of one base unit in each scenario."""
     market, rules = books.market, books.rules
     underlying = market.instruments.get(instrument.option.underlying_id, instrument)

@@ -16,7 +16,7 @@ from exchange.services.clearing.amounts import BP
 from exchange.services.clearing.assets.deliverables import extras_price
 from exchange.services.clearing.assets.options import displayed
 from exchange.services.clearing.books.engine_model import EngineModel
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.risk.black import black_price
 
 _YEAR_NS = 365 * 86_400 * NS_PER_S
@@ -30,7 +30,7 @@ def black(option: Instrument, spot: float, deviation: float) -> float:
     )
 
 
-def model_marks(books: Books, now_ns: int) -> dict[int, list[Mark]]:
+def model_marks(books: ClearingBooks, now_ns: int) -> dict[int, list[Mark]]:
     """By shard, the prices of the live options whose underlying has one.
 
     None are made while a change to an instrument is queued, since its prices and terms may not fit.

@@ -8,13 +8,13 @@ from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import text
-from exchange.services.clearing.books.history import Selection
-from exchange.services.clearing.books.ledger import Books, Plan
-from exchange.services.clearing.books.records import House, Leg, Obligation
+from exchange.services.clearing.books.history import HistoryFilter
+from exchange.services.clearing.books.open_state import ClearingBooks, Plan
+from exchange.services.clearing.books.records import HouseAccount, Leg, Obligation
 from exchange.services.clearing.settlement.netting import allocate, settle_part
 
 
-def accept(books: Books, advice: pb.DepositoryAdvice) -> Plan:
+def accept(books: ClearingBooks, advice: pb.DepositoryAdvice) -> Plan:
     """Check a status advice or confirmation against its instruction."""
     one = _instructed(books, advice)
 
@@ -34,19 +34,19 @@ def accept(books: Books, advice: pb.DepositoryAdvice) -> Plan:
             one.reason = ""
         if qty == one.qty:
             currency = books.market.instruments[one.instrument].currency
-            residue = Leg(House.ROUNDING, currency, amount - one.amount)
-            books.post("rounding", f"obligation {one.id}", [residue], House.DEPOSITORY)
+            residue = Leg(HouseAccount.ROUNDING, currency, amount - one.amount)
+            books.post("rounding", f"obligation {one.id}", [residue], HouseAccount.DEPOSITORY)
         settle_part(books, one, allocate(books, one, qty), amount=amount)
         return f"instruction {one.id}: {'partly settled' if one.parts else 'settled'}"
 
     return confirm
 
 
-def _instructed(books: Books, advice: pb.DepositoryAdvice) -> Obligation:
+def _instructed(books: ClearingBooks, advice: pb.DepositoryAdvice) -> Obligation:
     number = advice.obligation_id
     one = books.obligations.get(number)
     if one is None and number:
-        one = next(iter(books.history.obligations(Selection(), id=number)), None)
+        one = next(iter(books.history.obligations(HistoryFilter(), id=number)), None)
     if one is None or not one.is_external:
         raise ClientFault(
             "NOT_FOUND", f"unknown instruction {number}: it was not sent to an external depository"
@@ -63,7 +63,7 @@ def _instructed(books: Books, advice: pb.DepositoryAdvice) -> Obligation:
     return one
 
 
-def _is_duplicate(books: Books, one: Obligation, advice: pb.DepositoryAdvice) -> bool:
+def _is_duplicate(books: ClearingBooks, one: Obligation, advice: pb.DepositoryAdvice) -> bool:
     """Two parts of equal content count as two only if their message ids differ."""
     if advice.reference in one.references:
         return True
@@ -82,7 +82,7 @@ def _is_duplicate(books: Books, one: Obligation, advice: pb.DepositoryAdvice) ->
     )
 
 
-def _matched(books: Books, one: Obligation, advice: pb.DepositoryAdvice) -> tuple[int, int]:
+def _matched(books: ClearingBooks, one: Obligation, advice: pb.DepositoryAdvice) -> tuple[int, int]:
     instrument = books.market.instruments[one.instrument]
     currency, decimals = instrument.currency, instrument.qty_decimals
 

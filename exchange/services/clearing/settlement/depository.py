@@ -8,7 +8,7 @@ from collections import defaultdict
 from exchange.model.enums import AssetClass
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk import AccountType
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import Obligation
 from exchange.services.clearing.calendars import is_business_day
 from exchange.services.clearing.settlement.netting import allocate, held, settle, settle_part
@@ -20,7 +20,7 @@ UNCONFIRMED = "not confirmed"
 ISO_DECIMALS_MAX = 5
 
 
-def run_batch(books: Books, through: str = "") -> None:
+def run_batch(books: ClearingBooks, through: str = "") -> None:
     """Instruct provisional obligations, and settle those due today or, early, by `through`."""
     today, instruments = books.head.date, books.market.instruments
     limits: dict[int, str] = {}
@@ -39,7 +39,7 @@ def run_batch(books: Books, through: str = "") -> None:
         pass  # proceeds and receipts may fund further obligations
 
 
-def _instruct(books: Books, instrument: Instrument, one: Obligation) -> None:
+def _instruct(books: ClearingBooks, instrument: Instrument, one: Obligation) -> None:
     if one.status == "provisional":
         books.obligations.put(one.id, one).status = "instructed"
     if (
@@ -54,7 +54,7 @@ def _instruct(books: Books, instrument: Instrument, one: Obligation) -> None:
         del books.netting[one.key]
 
 
-def _settle_instrument(books: Books, instrument: Instrument, due: list[Obligation]) -> bool:
+def _settle_instrument(books: ClearingBooks, instrument: Instrument, due: list[Obligation]) -> bool:
     """One pass: deliveries to the clearing house, then from it. Returns whether any settled."""
     due[:] = [one for one in due if one.parts]
     before = [(one.settled_qty, bool(one.parts)) for one in due]
@@ -74,7 +74,7 @@ def _settle_instrument(books: Books, instrument: Instrument, due: list[Obligatio
     return before != [(one.settled_qty, bool(one.parts)) for one in due]
 
 
-def _pair_off(books: Books, due: list[Obligation]) -> None:
+def _pair_off(books: ClearingBooks, due: list[Obligation]) -> None:
     """Offset a member's deliveries and receipts of different days, which would block each other."""
     earlier: defaultdict[int, list[Obligation]] = defaultdict(list)
     for one in due:
@@ -86,7 +86,7 @@ def _pair_off(books: Books, due: list[Obligation]) -> None:
         earlier[one.member].append(one)
 
 
-def _attempt(books: Books, one: Obligation, qty: int, reason: str) -> None:
+def _attempt(books: ClearingBooks, one: Obligation, qty: int, reason: str) -> None:
     if qty == one.qty:
         settle(books, one)
         return
@@ -96,13 +96,13 @@ def _attempt(books: Books, one: Obligation, qty: int, reason: str) -> None:
     books.obligations.put(one.id, one)
 
 
-def _shortfall(books: Books, instrument: Instrument, one: Obligation) -> int:
+def _shortfall(books: ClearingBooks, instrument: Instrument, one: Obligation) -> int:
     if books.rules.securities_lending or instrument.asset_class == AssetClass.OPTION:
         return 0
     return sum(max(-qty - held(books, instrument, a), 0) for a, (qty, _) in one.parts.items())
 
 
-def _affordable(books: Books, instrument: Instrument, one: Obligation) -> int:
+def _affordable(books: ClearingBooks, instrument: Instrument, one: Obligation) -> int:
     """Only cash accounts need settled cash; the others borrow."""
     lacking = sum(
         max(-amount - max(books.free_settled(account, instrument.currency), 0), 0)

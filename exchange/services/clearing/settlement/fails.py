@@ -13,8 +13,8 @@ from exchange.model.units import PRICE_MAX
 from exchange.services.clearing import fields
 from exchange.services.clearing.amounts import BP, text, unit_of, unit_size, value_at
 from exchange.services.clearing.books import valuation_price
-from exchange.services.clearing.books.ledger import Books, Plan
-from exchange.services.clearing.books.records import House, Leg, Obligation
+from exchange.services.clearing.books.open_state import ClearingBooks, Plan
+from exchange.services.clearing.books.records import HouseAccount, Leg, Obligation
 from exchange.services.clearing.calendars import is_business_day
 from exchange.services.clearing.settlement.depository import (
     LACKS_CASH,
@@ -25,7 +25,7 @@ from exchange.services.clearing.settlement.depository import (
 from exchange.services.clearing.settlement.netting import allocate, held, open_in, settle_part
 
 
-def end_day(books: Books) -> None:
+def end_day(books: ClearingBooks) -> None:
     """Age and penalise today's fails, and resolve those that have run out of time."""
     rules, market, today = books.rules, books.market, books.head.date
     failing: defaultdict[int, list[Obligation]] = defaultdict(list)
@@ -49,7 +49,7 @@ def end_day(books: Books) -> None:
             _compensate(books, one, 0)
 
 
-def buy_in(books: Books, request: pb.BuyInRequest) -> Plan:
+def buy_in(books: ClearingBooks, request: pb.BuyInRequest) -> Plan:
     """Check an operator's buy-in."""
     one, instrument = _failing_delivery(books, request.obligation_id)
     seller = books.market.account(request.seller)
@@ -65,7 +65,7 @@ def buy_in(books: Books, request: pb.BuyInRequest) -> Plan:
     return apply
 
 
-def compensate(books: Books, request: pb.CompensateFailRequest) -> Plan:
+def compensate(books: ClearingBooks, request: pb.CompensateFailRequest) -> Plan:
     """Check an operator's cash compensation."""
     one, instrument = _failing_delivery(books, request.obligation_id)
     price = _stated_price(books, one, request.price)
@@ -89,7 +89,7 @@ def purchase(instrument: Instrument, quantities: Mapping[int, int], price: int) 
     return legs
 
 
-def _has_price(books: Books, one: Obligation) -> bool:
+def _has_price(books: ClearingBooks, one: Obligation) -> bool:
     """Whether a fail can be resolved at the valuation price. If not, note why it waits."""
     if why := valuation_price.doubt(books, books.market.instruments[one.instrument], one.qty):
         books.price_waits.put(
@@ -100,7 +100,7 @@ def _has_price(books: Books, one: Obligation) -> bool:
     return not why
 
 
-def _stated_price(books: Books, one: Obligation, given: str) -> int:
+def _stated_price(books: ClearingBooks, one: Obligation, given: str) -> int:
     """An operator's price; 0 leaves it to the valuation price."""
     instrument = books.market.instruments[one.instrument]
     if given:
@@ -110,7 +110,7 @@ def _stated_price(books: Books, one: Obligation, given: str) -> int:
     return 0
 
 
-def _failing_delivery(books: Books, number: int) -> tuple[Obligation, Instrument]:
+def _failing_delivery(books: ClearingBooks, number: int) -> tuple[Obligation, Instrument]:
     one = books.obligations.get(number)
     if one is None:
         raise ClientFault("NOT_FOUND", f"there is no open obligation {number}")
@@ -119,7 +119,7 @@ def _failing_delivery(books: Books, number: int) -> tuple[Obligation, Instrument
     return one, books.market.instruments[one.instrument]
 
 
-def _penalise(books: Books, instrument: Instrument, group: list[Obligation]) -> None:
+def _penalise(books: ClearingBooks, instrument: Instrument, group: list[Obligation]) -> None:
     """Charge the members at fault, and pass it on to the receivers who wait."""
     rate = Fraction(books.rules.penalty_bp) * BP * valuation_price.unit_value(books, instrument)
     amounts: defaultdict[int, Fraction] = defaultdict(Fraction)
@@ -133,20 +133,20 @@ def _penalise(books: Books, instrument: Instrument, group: list[Obligation]) -> 
     charged, total = -sum(amounts.values()), waiting.total()
     for account, qty in waiting.items():
         amounts[account] += min(charged * Fraction(qty, total), qty * rate)
-    books.pay("penalty", instrument.symbol, instrument.currency, amounts, House.PENALTIES)
+    books.pay("penalty", instrument.symbol, instrument.currency, amounts, HouseAccount.PENALTIES)
 
 
-def _spare(books: Books, instrument: Instrument, account: int) -> int:
+def _spare(books: ClearingBooks, instrument: Instrument, account: int) -> int:
     unsold = books.total(account, unit_of(instrument)) // unit_size(instrument)
     return max(min(held(books, instrument, account), unsold), 0)
 
 
-def _with_premium(books: Books, instrument: Instrument, price: int) -> int:
+def _with_premium(books: ClearingBooks, instrument: Instrument, price: int) -> int:
     tick = instrument.tick_size
     return min(round(price * (1 + books.rules.premium_bp * BP) / tick) * tick, PRICE_MAX)
 
 
-def _buy_in(books: Books, one: Obligation, seller: int, price: int) -> int:
+def _buy_in(books: ClearingBooks, one: Obligation, seller: int, price: int) -> int:
     instrument = books.market.instruments[one.instrument]
     price = price or _with_premium(books, instrument, valuation_price.price_of(books, instrument))
     qty = max(min(-one.qty, _spare(books, instrument, seller)), 0)
@@ -160,7 +160,7 @@ def _buy_in(books: Books, one: Obligation, seller: int, price: int) -> int:
     return qty
 
 
-def _compensate(books: Books, one: Obligation, price: int) -> int:
+def _compensate(books: ClearingBooks, one: Obligation, price: int) -> int:
     """The failing member buys back from the waiting receivers, so nothing needs delivering."""
     instrument, before = books.market.instruments[one.instrument], one.qty
     price = price or _with_premium(books, instrument, valuation_price.price_of(books, instrument))

@@ -9,7 +9,7 @@ from lxml import etree
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.api.v1.party_service_pb2 import Party
 from exchange.services.clearing.amounts import text
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import Obligation
 from exchange.services.clearing.settlement.iso20022 import URN
 from exchange.services.runtime.peers.parties import CCP, DEPOSITORY, Parties
@@ -18,7 +18,9 @@ _NAMESPACE = f"{URN}sese.023.001.11"
 Elements = Iterator[tuple[str, str]]
 
 
-def instruction(books: Books, one: Obligation, parties: Parties) -> pb.SettlementInstruction:
+def instruction(
+    books: ClearingBooks, one: Obligation, parties: Parties
+) -> pb.SettlementInstruction:
     """The member's side of an obligation; partial settlement leaves it as is."""
     member, depository = parties[books.market.members[one.member]], parties[DEPOSITORY]
     needed = [(p, name) for p in (member, parties[CCP]) for name in ("bic", "safekeeping_account")]
@@ -43,7 +45,7 @@ def instruction(books: Books, one: Obligation, parties: Parties) -> pb.Settlemen
     return pb.SettlementInstruction(id=one.id, xml=xml, missing=missing)
 
 
-def _elements(books: Books, one: Obligation, parties: Parties) -> Elements:
+def _elements(books: ClearingBooks, one: Obligation, parties: Parties) -> Elements:
     """Paths and values in schema order."""
     instrument = books.market.instruments[one.instrument]
     member, depository = parties[books.market.members[one.member]], parties[DEPOSITORY].bic

@@ -6,14 +6,14 @@ from fractions import Fraction
 
 from exchange.model.market.instrument import Instrument
 from exchange.services.clearing.amounts import unit_of, unit_size
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import Obligation
 from exchange.services.clearing.books.stored import json_text
 from exchange.services.clearing.books.tables import CLOSED
 
 
 def novate(
-    books: Books, instrument: Instrument, day: str, account: int, change: tuple[int, int]
+    books: ClearingBooks, instrument: Instrument, day: str, account: int, change: tuple[int, int]
 ) -> Obligation:
     """Net a quantity and an amount into the member's obligation for a day.
 
@@ -32,39 +32,41 @@ def novate(
     return obligation
 
 
-def cancel_if_void(books: Books, obligation: Obligation) -> None:
+def cancel_if_void(books: ClearingBooks, obligation: Obligation) -> None:
     """Close an obligation of which nothing is left."""
     if obligation.parts and not any(map(any, obligation.parts.values())):
         settle(books, obligation, "settled" if obligation.settled_qty else "canceled")
 
 
 def defer(
-    books: Books, instrument: Instrument, day: str, account: int, change: tuple[int, int]
+    books: ClearingBooks, instrument: Instrument, day: str, account: int, change: tuple[int, int]
 ) -> Obligation:
     """Turn part of an account's settled balances into an obligation."""
     credit(books, instrument, account, -change[0], -change[1])
     return novate(books, instrument, day, account, change)
 
 
-def credit(books: Books, instrument: Instrument, account: int, qty: int, amount: int) -> None:
+def credit(
+    books: ClearingBooks, instrument: Instrument, account: int, qty: int, amount: int
+) -> None:
     """Add securities and cash to an account's settled balances together."""
     books.settled.add((account, unit_of(instrument)), qty * unit_size(instrument))
     books.settled.add((account, instrument.currency), amount)
 
 
-def held(books: Books, instrument: Instrument, account: int) -> int:
+def held(books: ClearingBooks, instrument: Instrument, account: int) -> int:
     """The settled quantity that an account can deliver."""
     return max(books.settled.get((account, unit_of(instrument)), 0), 0) // unit_size(instrument)
 
 
-def open_in(books: Books, instrument: Instrument) -> list[Obligation]:
+def open_in(books: ClearingBooks, instrument: Instrument) -> list[Obligation]:
     """The instrument's open obligations, oldest first."""
     found = (o for o in books.obligations.values() if o.instrument == instrument.instrument_id)
     return sorted(found, key=lambda o: (o.date, o.id))
 
 
 def allocate(
-    books: Books, obligation: Obligation, qty: int, *, short_first: bool = False
+    books: ClearingBooks, obligation: Obligation, qty: int, *, short_first: bool = False
 ) -> dict[int, int]:
     """Spread part of the net quantity over the accounts on that side.
 
@@ -83,7 +85,7 @@ def allocate(
     return shares
 
 
-def settle(books: Books, obligation: Obligation, status: str = "settled") -> None:
+def settle(books: ClearingBooks, obligation: Obligation, status: str = "settled") -> None:
     """Settle all that is open."""
     for account, part in sorted(obligation.parts.items()):
         _deliver(books, obligation, account, *part)
@@ -91,7 +93,7 @@ def settle(books: Books, obligation: Obligation, status: str = "settled") -> Non
 
 
 def settle_part(
-    books: Books,
+    books: ClearingBooks,
     obligation: Obligation,
     shares: dict[int, int],
     *,
@@ -113,7 +115,7 @@ def settle_part(
         _deliver(books, obligation, account, qty, cash[account])
 
 
-def transform(books: Books, old: Instrument, new: Instrument, ratio: Fraction) -> None:
+def transform(books: ClearingBooks, old: Instrument, new: Instrument, ratio: Fraction) -> None:
     """Replace open obligations with ones for `ratio` times the quantity, at the same amounts."""
     replaced = [(one, sorted(one.parts.items())) for one in open_in(books, old)]
     for obligation, _ in replaced:
@@ -124,7 +126,9 @@ def transform(books: Books, old: Instrument, new: Instrument, ratio: Fraction) -
             successor.age = max(successor.age, obligation.age)
 
 
-def _deliver(books: Books, obligation: Obligation, account: int, qty: int, amount: int) -> None:
+def _deliver(
+    books: ClearingBooks, obligation: Obligation, account: int, qty: int, amount: int
+) -> None:
     instrument = books.market.instruments[obligation.instrument]
     credit(books, instrument, account, qty, amount)
     _change(books, instrument, obligation, account, (-qty, -amount))
@@ -135,7 +139,7 @@ def _deliver(books: Books, obligation: Obligation, account: int, qty: int, amoun
 
 
 def _change(
-    books: Books,
+    books: ClearingBooks,
     instrument: Instrument,
     obligation: Obligation,
     account: int,
@@ -149,7 +153,7 @@ def _change(
     books.obligations.changed.add(obligation.id)
 
 
-def _close(books: Books, obligation: Obligation, status: str) -> None:
+def _close(books: ClearingBooks, obligation: Obligation, status: str) -> None:
     obligation.status, obligation.reason = status, ""
     books.obligations.drop(obligation.id)
     if not obligation.is_external:

@@ -21,9 +21,15 @@ from exchange.model.store.namespaces import (
     SUB_ACCOUNTS,
     USERS,
 )
+from exchange.rpc.access.accounts.kyc_status import (
+    APPROVED,
+    BLOCKING,
+    SUSPENDED,
+    KycRecord,
+    kyc_status,
+)
+from exchange.rpc.access.accounts.sub_accounts import sub_accounts
 from exchange.rpc.access.identities import User
-from exchange.rpc.access.kyc_status import APPROVED, BLOCKING, SUSPENDED, Gate, kyc_status
-from exchange.rpc.access.sub_accounts import sub_accounts
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books.views import owner
@@ -91,7 +97,7 @@ async def copy_controls(keeper: Bookkeeper, old: int, new: int, reason: str) -> 
 async def _copy_stops(keeper: Bookkeeper, old: int, new: int, reason: str) -> None:
     ctx, account = keeper.ctx, keeper.market.accounts[old]
     member, name = owner(keeper.market, new).values()
-    gate = ctx.records.decoded_or(GATES, str(old), Gate, Gate(SUSPENDED))
+    gate = ctx.records.decoded_or(GATES, str(old), KycRecord, KycRecord(SUSPENDED))
     is_current = not ctx.records.version(PORTED_TO, name_of(keeper.market, old))
     if is_current and (gate or kyc_status(ctx.records, new)):
         status = gate.status if gate else kyc_status(ctx.records, old) or APPROVED
@@ -122,7 +128,7 @@ async def link_accounts(keeper: Bookkeeper, old: int, new: int) -> None:
     ctx, former, name = keeper.ctx, name_of(keeper.market, old), name_of(keeper.market, new)
     await ctx.client.put_record(PORTED_FROM, name, msgspec.json.encode(former))
     await ctx.put_record(PORTED_TO, former, msgspec.json.encode(name))
-    gate = ctx.records.decoded_or(GATES, str(old), Gate, Gate(SUSPENDED))
+    gate = ctx.records.decoded_or(GATES, str(old), KycRecord, KycRecord(SUSPENDED))
     if gate and gate.status in BLOCKING and kyc_status(ctx.records, new) not in BLOCKING:
         await ctx.client.call(
             SetKycStatusRequest(status=gate.status, state=gate.state, **owner(keeper.market, new))

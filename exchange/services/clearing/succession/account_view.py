@@ -11,7 +11,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.orders.position_side import side_holding
 from exchange.rpc.translate.money import cash_amount
 from exchange.services.clearing.amounts import text
-from exchange.services.clearing.books.market import Market
+from exchange.services.clearing.books.market import ClearingMarket
 from exchange.services.clearing.books.views import owner
 from exchange.services.runtime import Shard
 
@@ -22,7 +22,7 @@ class AccountView(NamedTuple):
     portfolio: Portfolio
     pools: perp.GetPerpetualAccountResponse
 
-    def positions(self, market: Market) -> Iterator[tuple[Instrument, Holding]]:
+    def positions(self, market: ClearingMarket) -> Iterator[tuple[Instrument, Holding]]:
         """The open ones. A hedge has one for each side."""
         for held in self.portfolio.holdings:
             if held.qty or held.long_qty:
@@ -57,7 +57,7 @@ class AccountView(NamedTuple):
         return next(found, perp.PerpetualPosition())
 
 
-async def read(shard: Shard, market: Market, account: int) -> AccountView:
+async def read(shard: Shard, market: ClearingMarket, account: int) -> AccountView:
     """Raises ClientError."""
     if shard.is_down:
         raise shard.outage()
@@ -78,7 +78,7 @@ def gain(future: Instrument, held: Holding, price: int) -> int:
     return held.qty * price * future.cash_scale - units(held.cost)
 
 
-class Margin(NamedTuple):
+class MarginTopUp(NamedTuple):
     """The cash that an account must add to a perpetual's margin pool to take on a position.
 
     `is_above_tier` says whether the position would be too large.
@@ -88,18 +88,18 @@ class Margin(NamedTuple):
     is_above_tier: bool
 
 
-async def perpetual_terms(shard: Shard, market: Market) -> dict[str, perp.PerpetualTerms]:
+async def perpetual_terms(shard: Shard, market: ClearingMarket) -> dict[str, perp.PerpetualTerms]:
     """By symbol."""
     listed = await shard.client.perpetuals() if market.perpetuals else []
     return {one.terms.symbol: one.terms for one in listed}
 
 
 def margins(
-    market: Market,
+    market: ClearingMarket,
     view: AccountView,
     terms: Mapping[str, perp.PerpetualTerms],
     bought: Mapping[int, tuple[int, int]],
-) -> dict[int, Margin]:
+) -> dict[int, MarginTopUp]:
     """R18.6 for a quantity and price per perpetual: initial margin and open loss."""
     found, spare = {}, {one.currency: units(one.available) for one in view.pools.wallets}
     for key, (qty, price) in sorted(bought.items()):
@@ -117,5 +117,5 @@ def margins(
             spare[listed.currency] -= (used := min(needed, spare[listed.currency]))
             needed -= used
         caps = (units(x.notional_cap) for x in contract.tiers if x.max_leverage >= leverage)
-        found[key] = Margin(needed, after > max([abs(before), *caps]))
+        found[key] = MarginTopUp(needed, after > max([abs(before), *caps]))
     return found

@@ -16,7 +16,7 @@ from exchange.model.versions.rules_version import RULES_11
 from exchange.rpc.translate.api_enum import api_enum
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper
-from exchange.services.clearing.books.records import Effect, Leg
+from exchange.services.clearing.books.records import Leg, QueuedCommand
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.requests import fingerprint
 from exchange.services.clearing.shortfalls import cover_debits, cover_overdraft
@@ -43,7 +43,7 @@ class DefaultCommands:
     """
 
     def __init__(
-        self, keeper: Bookkeeper, effect: Effect, outcome: pb.ClearingCommandOutcome
+        self, keeper: Bookkeeper, effect: QueuedCommand, outcome: pb.ClearingCommandOutcome
     ) -> None:
         self._keeper, self._ctx, self._market = keeper, keeper.ctx, keeper.market
         self._id, self._reason = f"{outcome.command_id}.{effect.attempt}", effect.reason

@@ -13,13 +13,13 @@ from exchange.model.store.namespaces import CLEARING_DUE, DEFAULTERS
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.services.clearing import fields
 from exchange.services.clearing.bookkeeper import Bookkeeper
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.defaults import underway
 from exchange.services.clearing.defaults.parties import stop_reason
 from exchange.services.clearing.defaults.procedure import not_declared
 from exchange.services.clearing.defaults.waterfall import ASSESSMENT
 from exchange.services.clearing.succession.access import with_investor
-from exchange.services.clearing.succession.preview import Preview, preview
+from exchange.services.clearing.succession.preview import DefaultPreview, preview
 from exchange.services.runtime import Shard
 
 LEVEL_ROUNDS = 3
@@ -28,7 +28,7 @@ _REQUEST_BYTES_MAX = VALUE_BYTES_MAX - 256
 """It leaves room for the request id, which is set later."""
 
 
-async def prepare(keeper: Bookkeeper, request: pb.ClearingDefault, found: Preview) -> None:
+async def prepare(keeper: Bookkeeper, request: pb.ClearingDefault, found: DefaultPreview) -> None:
     """Stop and fence the member, and set `request.check`. Raises ClientFault.
 
     The caller holds `keeper.fencing` until the books have the declaration.
@@ -52,7 +52,7 @@ async def prepare(keeper: Bookkeeper, request: pb.ClearingDefault, found: Previe
     request.check.CopyFrom(await _check(keeper, member, found))
 
 
-async def _obstacle(keeper: Bookkeeper, request: pb.ClearingDefault, found: Preview) -> str:
+async def _obstacle(keeper: Bookkeeper, request: pb.ClearingDefault, found: DefaultPreview) -> str:
     """Why a declaration that the successor can afford cannot take effect now; "" if it can."""
     member, successor = (
         keeper.market.member(request.member),
@@ -82,12 +82,12 @@ async def _becomes_level(keeper: Bookkeeper, member: int) -> bool:
     return await keeper.look(is_level)
 
 
-async def _check(keeper: Bookkeeper, member: int, found: Preview) -> pb.ClearingDefaultCheck:
+async def _check(keeper: Bookkeeper, member: int, found: DefaultPreview) -> pb.ClearingDefaultCheck:
     investors = await with_investor(keeper, member)
     return pb.ClearingDefaultCheck(investor_accounts=investors, margins=found.margins)
 
 
-async def put_up(keeper: Bookkeeper, member: int, successor: int, found: Preview) -> None:
+async def put_up(keeper: Bookkeeper, member: int, successor: int, found: DefaultPreview) -> None:
     """Add a defaulter, its successor and those whom its preview assesses. Needs `fencing`."""
     for shard in keeper.ctx.shards:
         await shard.sync()
@@ -95,7 +95,7 @@ async def put_up(keeper: Bookkeeper, member: int, successor: int, found: Preview
 
 
 def _wider(
-    keeper: Bookkeeper, shard: Shard, member: int, successor: int, found: Preview
+    keeper: Bookkeeper, shard: Shard, member: int, successor: int, found: DefaultPreview
 ) -> DefaultFence:
     assessed = {one.party for one in found.answer.shares if one.layer == ASSESSMENT}
     payers = {successor, *map(keeper.market.account, assessed)}
@@ -148,13 +148,13 @@ async def _release(keeper: Bookkeeper, member: str) -> None:
                 await keeper.ctx.client.release_kill_switch(target, "no default was declared")
 
 
-def _not_stopped(members: frozenset[int], books: Books) -> list[str]:
+def _not_stopped(members: frozenset[int], books: ClearingBooks) -> list[str]:
     cases, names = books.default_cases, books.market.members
     known = sorted(members & names.keys())
     return [names[key] for key in known if key not in cases or cases[key].is_released]
 
 
-def _not_owing(members: frozenset[int], books: Books) -> list[str]:
+def _not_owing(members: frozenset[int], books: ClearingBooks) -> list[str]:
     cases, names = books.default_cases, books.market.members
     known = sorted(members & names.keys())
     return [names[key] for key in known if key not in cases or cases[key].is_settled]

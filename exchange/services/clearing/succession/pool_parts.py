@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from exchange.api.v1.perpetual_service_pb2 import MARGIN_MODE_ISOLATED
 from exchange.api.v1.risk_service_pb2 import Holding
-from exchange.services.clearing.books.market import Market
+from exchange.services.clearing.books.market import ClearingMarket
 from exchange.services.clearing.succession.account_view import AccountView, gain, units
 
 
@@ -25,7 +25,7 @@ class PoolPart(NamedTuple):
 
 
 def pool_parts(
-    market: Market, view: AccountView, positions: Sequence[Holding]
+    market: ClearingMarket, view: AccountView, positions: Sequence[Holding]
 ) -> Iterator[PoolPart]:
     """The parts of an account that has these `positions` in perpetuals."""
     shares = _wallet_shares(view, positions)

@@ -20,9 +20,9 @@ from exchange.rpc.translate.risk import account_limits_of
 from exchange.services.clearing.accounts import charges
 from exchange.services.clearing.amounts import text
 from exchange.services.clearing.bookkeeper import Bookkeeper
-from exchange.services.clearing.books import chart
-from exchange.services.clearing.books.history import History
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books import chart_of_accounts
+from exchange.services.clearing.books.history import ClearingHistory
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import Leg
 from exchange.services.clearing.books.views import owner
 from exchange.services.clearing.defaults import (
@@ -49,7 +49,7 @@ SUMMARY_STATED = 50
 NO_LOSS = "there is no loss"
 
 
-class _OnShard(NamedTuple):
+class _ShardState(NamedTuple):
     """The accounts, perpetual terms and orders of one shard, as read for a default's preview."""
 
     number: int
@@ -58,14 +58,14 @@ class _OnShard(NamedTuple):
     orders: list[Order]
 
 
-class _Unwritten(History):
+class _DiscardingHistory(ClearingHistory):
     """A stand-in for clearing's history tables that discards writes, for a default's preview."""
 
     def add(self, table: sa.TableClause, *row: Any) -> None:
         """Keep no row of a trial."""
 
 
-class Preview(NamedTuple):
+class DefaultPreview(NamedTuple):
     """The result of a dry run of a member's default: who would pay, and which margin moves.
 
     Attributes:
@@ -80,7 +80,7 @@ class Preview(NamedTuple):
 
 async def preview(
     keeper: Bookkeeper, member: str, request: pb.ClearingDefault | None = None
-) -> Preview:
+) -> DefaultPreview:
     """Of a new declaration, or without one of a running default. Raises ClientFault."""
     await keeper.sync()
     market, shards = keeper.market, []
@@ -92,16 +92,19 @@ async def preview(
         views = {key: await account_view.read(shard, market, key) for key in (successor, *others)}
         orders = await shard.client.list_orders(live_only=True, member=firm, account=name)
         terms = await account_view.perpetual_terms(shard, market)
-        shards.append(_OnShard(shard.number, views, terms, orders))
+        shards.append(_ShardState(shard.number, views, terms, orders))
 
-    def run(books: Books) -> Preview:
-        copy = Books(books.history.db, {}, books.shards)
-        copy.history, copy.now_ns = _Unwritten(books.history.db), books.now_ns
+    def run(books: ClearingBooks) -> DefaultPreview:
+        copy = ClearingBooks(books.history.db, {}, books.shards)
+        copy.history, copy.now_ns = _DiscardingHistory(books.history.db), books.now_ns
         if request:
             procedure.declare(copy, request)()
         if defaulter not in books.default_cases:
             parties.note_investors(copy, defaulter, invested)
-        trial, paused = _Trial(copy, defaulter, shards), perpetuals.paused_accounts(copy, defaulter)
+        trial, paused = (
+            _DefaultDryRun(copy, defaulter, shards),
+            perpetuals.paused_accounts(copy, defaulter),
+        )
         answer, doubt = trial.describe(), prices.doubt(copy, defaulter)[0]
         can_wait = not (request and underway.can_fence(books))
         if doubt and can_wait:
@@ -117,7 +120,7 @@ async def preview(
         if defaulter not in books.default_cases:
             answer.shortfall = _unclear_owner(copy, defaulter, invested) or answer.shortfall
         answer.summary = _summary(answer, member, firm)
-        return Preview(answer, paused, trial.margins)
+        return DefaultPreview(answer, paused, trial.margins)
 
     return await keeper.look(run)
 
@@ -127,7 +130,7 @@ def outages(keeper: Bookkeeper) -> str:
     return some_of([f"shard {one.name} is down" for one in keeper.ctx.shards if one.is_down])
 
 
-def _unclear_owner(books: Books, member: int, invested: list[int]) -> str:
+def _unclear_owner(books: ClearingBooks, member: int, invested: list[int]) -> str:
     """Why a default must not start: it would sell what may be an investor's. "" if it would not."""
     shared = set(invested).intersection(parties.house_accounts(books, member))
     if not shared:
@@ -140,7 +143,9 @@ def _unclear_owner(books: Books, member: int, invested: list[int]) -> str:
     )
 
 
-def _accounts(name: str, request: pb.ClearingDefault | None, books: Books) -> tuple[int, list[int]]:
+def _accounts(
+    name: str, request: pb.ClearingDefault | None, books: ClearingBooks
+) -> tuple[int, list[int]]:
     """The successor's account, and those of the defaulter that have futures or a wallet."""
     market, member = books.market, books.market.member(name)
     own = parties.house_accounts(books, member)
@@ -152,20 +157,20 @@ def _accounts(name: str, request: pb.ClearingDefault | None, books: Books) -> tu
     return successor, sorted(found)
 
 
-class _Trial:
+class _DefaultDryRun:
     """A dry run of a member's default on a copy of clearing's books.
 
     It takes the steps of `procedure` at once. Customers stay in their accounts.
 
     Attributes:
-        margins: as in `Preview`.
+        margins: as in `DefaultPreview`.
         refunds: what to do about withdrawals that would lower the loss of others, or "".
     """
 
-    def __init__(self, books: Books, member: int, shards: list[_OnShard]) -> None:
+    def __init__(self, books: ClearingBooks, member: int, shards: list[_ShardState]) -> None:
         self._books, self._member, self._shards = books, member, shards
         self._case, self._successor = books.default_cases[member], books.defaulted[member][1]
-        self._prices = prices.Prices(books, self._case)
+        self._prices = prices.CloseOutPrices(books, self._case)
         self._own = set(parties.house_accounts(books, member))
         self._costs, self._margins = Counter[int](), Counter[str]()
         self._faults: list[str] = []
@@ -270,8 +275,8 @@ class _Trial:
     def _successor_warnings(self) -> Iterator[str]:
         books, key = self._books, self._successor
         who = f"the successor {parties.name_of(books.market, key)}"
-        if (name := books.general.name_of(key)) != chart.CUSTOMERS:
-            kind = "insurance" if name.startswith(chart.INSURANCE) else "own"
+        if (name := books.general.name_of(key)) != chart_of_accounts.CUSTOMERS:
+            kind = "insurance" if name.startswith(chart_of_accounts.INSURANCE) else "own"
             yield f"{who} is the venue's {kind} account, so the venue takes the risk"
         member = books.market.accounts[key].member_id
         calls = [one.call for (owing, _), one in books.covers.items() if owing == member]
@@ -279,7 +284,7 @@ class _Trial:
         if any(calls) or any(row.HasField("call_deadline") for row in rows):
             yield f"{who} is in a margin call"
 
-    def _book_futures(self, shard: _OnShard) -> None:
+    def _book_futures(self, shard: _ShardState) -> None:
         """Book what a shard would report after the close-out."""
         books, market, bought = self._books, self._books.market, dict[int, tuple[int, int]]()
         for account in shard.views.keys() - {self._successor}:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from exchange.api.v1.perpetual_service_pb2 import PerpetualTerms
 from exchange.model.market.instrument import Instrument
-from exchange.services.clearing.books.market import Market
+from exchange.services.clearing.books.market import ClearingMarket
 from exchange.services.clearing.succession.account_view import AccountView, margins
 
 Sale = tuple[int, int]
@@ -26,7 +26,7 @@ class SalePart(NamedTuple):
 
 
 def sale_parts(
-    market: Market,
+    market: ClearingMarket,
     successor: AccountView,
     terms: Mapping[str, PerpetualTerms],
     sales: Mapping[int, list[Sale]],

@@ -8,16 +8,16 @@ from math import inf
 
 from exchange.model.notation.price_scale import PriceScale
 from exchange.services.clearing.amounts import ONE, text
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import DefaultCase
-from exchange.services.clearing.defaults.prices import Prices
+from exchange.services.clearing.defaults.prices import CloseOutPrices
 
 RATE_DIGITS = 8
 
 
-def compare_stated(books: Books, case: DefaultCase) -> str:
+def compare_stated(books: ClearingBooks, case: DefaultCase) -> str:
     """All of them: first those that cannot be checked, then the farthest."""
-    usual, found = Prices(books, DefaultCase()), []
+    usual, found = CloseOutPrices(books, DefaultCase()), []
     for key, price in case.prices.items():
         listed = books.market.instruments[key]
         shown, last, zero = PriceScale.of(listed).text, usual.of(listed), listed.price_offset

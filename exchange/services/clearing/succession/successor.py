@@ -6,22 +6,22 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from exchange.api.v1.common_pb2 import SIDE_BUY, Order
-from exchange.engine.reference.risk.account_value.collateral import collateral
-from exchange.engine.reference.risk.account_value.valuation import appraise
-from exchange.engine.reference.risk.order_checks.exposure import Exposure
-from exchange.engine.reference.risk.prices.asset_rates import root_of
-from exchange.engine.reference.risk.prices.marks import quoted_mark
+from exchange.engine.reference.risk.account_value.collateral import value_collateral
+from exchange.engine.reference.risk.account_value.valuation import value_account
+from exchange.engine.reference.risk.order_checks.reservations import OpenOrderTotals
+from exchange.engine.reference.risk.prices.asset_rates import root_currency
+from exchange.engine.reference.risk.prices.marks import valuation_price
 from exchange.engine.reference.state import State
 from exchange.model.enums import AssetClass
 from exchange.model.money.risk import AccountLimits, AccountType
 from exchange.model.money.transfer import Obligation, ObligationChanged
-from exchange.services.clearing.books.ledger import Books
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.valuation_price import add_listing, link_options
 from exchange.services.clearing.defaults.parties import holdings
 
 
 def lacking(
-    books: Books,
+    books: ClearingBooks,
     limits: AccountLimits,
     orders: Sequence[Order],
     costs: Mapping[int, int],
@@ -34,9 +34,9 @@ def lacking(
         state.risk.add_cash(account, currency, -amount)
     listed = (state.listings[key].instrument for key in state.positions.get(account, ()))
     for currency in {*state.risk.currencies(account), *(one.currency for one in listed)}:
-        whole, root = collateral(state, account, currency), root_of(state, currency)
+        whole, root = value_collateral(state, account, currency), root_currency(state, currency)
         if limits.account_type == AccountType.CASH:
-            worth = appraise(state, account, currency)
+            worth = value_account(state, account, currency)
             found["cash", currency] = -min(worth.cash - worth.reserved - worth.owed, worth.equity)
         elif limits.account_type == AccountType.MARGIN:
             found["initial margin", root] = -whole.spare(limits)
@@ -45,7 +45,7 @@ def lacking(
     return +found
 
 
-def unfit_for_cash(books: Books, account: int) -> set[str]:
+def unfit_for_cash(books: ClearingBooks, account: int) -> set[str]:
     """The futures and short securities of an account, which a cash account cannot have."""
     return {
         one.symbol
@@ -57,7 +57,7 @@ def unfit_for_cash(books: Books, account: int) -> set[str]:
 
 
 def _state(
-    books: Books, limits: AccountLimits, orders: Sequence[Order], costs: Mapping[int, int]
+    books: ClearingBooks, limits: AccountLimits, orders: Sequence[Order], costs: Mapping[int, int]
 ) -> State:
     market, account, state = books.market, limits.account_id, State()
     dated = sorted(market.instruments.keys() - market.perpetuals.keys())
@@ -81,9 +81,9 @@ def _state(
     exposures = state.risk.exposures.by_account.setdefault(account, {})
     for order in orders:
         if listing := listings.get(order.symbol):
-            held = exposures.setdefault(listing.instrument.instrument_id, Exposure())
+            held = exposures.setdefault(listing.instrument.instrument_id, OpenOrderTotals())
             qty = order.leaves_qty
-            value = qty * (order.price or quoted_mark(listing)) * listing.scale
+            value = qty * (order.price or valuation_price(listing)) * listing.scale
             if order.side == SIDE_BUY:
                 held.buy_qty, held.buy_value = held.buy_qty + qty, held.buy_value + value
             else:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from exchange.services.consolidator.feed import Feed, GapError, check_while_quiet, together
-from exchange.services.consolidator.sources import DEPTH, Levels, Source, number
+from exchange.services.consolidator.feed import GapError, VenueFeed, check_while_quiet, together
+from exchange.services.consolidator.sources import DEPTH, Levels, SourceBook, number
 from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 
 
-async def follow(venue: OutsideVenue, feed: Feed) -> None:
+async def follow(venue: OutsideVenue, feed: VenueFeed) -> None:
     """Load the markets and watch the configured ones."""
     client = venue.ccxt_client()
     try:
@@ -21,7 +21,7 @@ async def follow(venue: OutsideVenue, feed: Feed) -> None:
         await client.close()
 
 
-async def _follow(client: Any, source: Source, market: dict[str, Any] | None) -> None:
+async def _follow(client: Any, source: SourceBook, market: dict[str, Any] | None) -> None:
     if market is None or market.get("inverse"):
         source.fail(f"{source.name} is no spot or linear market there; write it as in BTC/USDT")
         return

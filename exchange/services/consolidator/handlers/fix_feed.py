@@ -6,10 +6,10 @@ import asyncio
 from collections.abc import Callable
 from decimal import Decimal
 
-from exchange.protocols.fix.codec import Field, Message, fields
-from exchange.protocols.fix.session import Session
-from exchange.services.consolidator.feed import Feed, GapError
-from exchange.services.consolidator.sources import DEPTH, RETRY_S, Source, number
+from exchange.protocols.fix.codec import Field, FixMessage, fields
+from exchange.protocols.fix.session import FixSession
+from exchange.services.consolidator.feed import GapError, VenueFeed
+from exchange.services.consolidator.sources import DEPTH, RETRY_S, SourceBook, number
 from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 
 LEVELS_MAX = 10_000
@@ -20,20 +20,20 @@ _TRADING = frozenset({"3", "17"})  # SecurityTradingStatus: resume, ready to tra
 _NOT_TRADING = frozenset({"1", "2", "4", "5", "18", "19", "21", "22"})
 
 
-class _WatchedSession(Session):
+class _WatchedSession(FixSession):
     """A FIX session that shows each message before it repairs a gap.
 
     Market data is not resent.
     """
 
-    on_arrival: Callable[[Message], None]
+    on_arrival: Callable[[FixMessage], None]
 
-    def receive(self, message: Message) -> None:
+    def receive(self, message: FixMessage) -> None:
         self.on_arrival(message)
         super().receive(message)
 
 
-async def follow(venue: OutsideVenue, feed: Feed) -> None:
+async def follow(venue: OutsideVenue, feed: VenueFeed) -> None:
     """Log on and subscribe."""
     session = venue.fix_session("FEED", _WatchedSession)
     reader = _Reader(feed, session)
@@ -50,11 +50,11 @@ async def follow(venue: OutsideVenue, feed: Feed) -> None:
 class _Book:
     """One symbol's book, built from FIX market data snapshots and increments."""
 
-    def __init__(self, key: str, source: Source) -> None:
+    def __init__(self, key: str, source: SourceBook) -> None:
         self.key, self.source, self.is_open = key, source, True
         self.sides: dict[str, dict[Decimal, Decimal]] = {}
 
-    def subscribe(self, session: Session) -> None:
+    def subscribe(self, session: FixSession) -> None:
         symbol = 55, self.source.name
         request: list[Field] = [(262, self.key), (263, 1), (264, DEPTH), (265, 1), (267, 3)]
         request += [(269, _BID), (269, _OFFER), (269, _TRADE), (146, 1), symbol]
@@ -82,20 +82,20 @@ class _Book:
 class _Reader:
     """Dispatches the market data messages of one FIX session to the symbols' books."""
 
-    def __init__(self, feed: Feed, session: _WatchedSession) -> None:
+    def __init__(self, feed: VenueFeed, session: _WatchedSession) -> None:
         self._feed, self._session = feed, session
         self.books = {str(n): _Book(str(n), x) for n, x in enumerate(feed.sources.values(), 1)}
         self.error: Exception | None = None
         session.on_arrival, session.on_message = self._check_sequence, self._deliver
 
-    def _check_sequence(self, message: Message) -> None:
+    def _check_sequence(self, message: FixMessage) -> None:
         expected, seq = self._session.journal.next_in, message.get(34, "")[:18]
         if seq.isdecimal() and int(seq) > expected:
             self._end(GapError(f"MsgSeqNum {seq} came instead of {expected}"))
         else:
             self._feed.confirm()
 
-    def _deliver(self, message: Message) -> None:
+    def _deliver(self, message: FixMessage) -> None:
         book = self.books.get(message.get(262) or message.get(324, "")[1:])
         try:
             if book and not self.error:
@@ -105,7 +105,7 @@ class _Reader:
         except ValueError as error:
             self._end(ValueError(f"a {message[35]} message is malformed: {error}"))
 
-    def _apply(self, book: _Book, message: Message) -> None:
+    def _apply(self, book: _Book, message: FixMessage) -> None:
         match message[35]:
             case "W":
                 book.sides = {_BID: {}, _OFFER: {}}

@@ -11,21 +11,21 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.client import AsyncClient, NotFoundError
 from exchange.model.enums import Phase
 from exchange.model.notation.price_scale import PriceScale
-from exchange.services.consolidator.feed import Feed, check_while_quiet, together
-from exchange.services.consolidator.sources import DEPTH, RETRY_S, Levels, Source
+from exchange.services.consolidator.feed import VenueFeed, check_while_quiet, together
+from exchange.services.consolidator.sources import DEPTH, RETRY_S, Levels, SourceBook
 from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 
 _AGGRESSORS = {api.SIDE_BUY: "buy", api.SIDE_SELL: "sell"}
 _KINDS = {api.EXEC_TYPE_TRADE_CANCEL: "bust", api.EXEC_TYPE_TRADE_CORRECT: "correction"}
 
 
-async def follow(venue: OutsideVenue, feed: Feed) -> None:
+async def follow(venue: OutsideVenue, feed: VenueFeed) -> None:
     """Follow another exchange."""
     async with venue.grpc_client() as client:
         await follow_with(client, feed)
 
 
-async def follow_with(client: AsyncClient, feed: Feed) -> None:
+async def follow_with(client: AsyncClient, feed: VenueFeed) -> None:
     """Follow the exchange of a client."""
     await together(*(_Symbol(client, feed, source).follow() for source in feed.sources.values()))
 
@@ -33,7 +33,7 @@ async def follow_with(client: AsyncClient, feed: Feed) -> None:
 class _Symbol:
     """Follows one symbol's book, trades and status at a Lockstep exchange over gRPC."""
 
-    def __init__(self, client: AsyncClient, feed: Feed, source: Source) -> None:
+    def __init__(self, client: AsyncClient, feed: VenueFeed, source: SourceBook) -> None:
         self._client, self._feed, self._source = client, feed, source
         self._prices, self._qty_decimals = PriceScale(), 0
 

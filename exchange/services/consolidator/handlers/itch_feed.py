@@ -10,8 +10,8 @@ from heapq import nlargest, nsmallest
 from typing import Any
 
 from exchange.protocols.itch import decode
-from exchange.services.consolidator.feed import Feed, GapError, together
-from exchange.services.consolidator.sources import DEPTH, Source
+from exchange.services.consolidator.feed import GapError, VenueFeed, together
+from exchange.services.consolidator.sources import DEPTH, SourceBook
 from exchange.services.itch.receiver import Line, Receiver
 from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 
@@ -19,7 +19,7 @@ _PRICE_UNIT = Decimal("0.0001")
 _LOOK_S = 0.2
 
 
-async def follow(venue: OutsideVenue, feed: Feed) -> None:
+async def follow(venue: OutsideVenue, feed: VenueFeed) -> None:
     """Load a snapshot and join the group."""
     config = feed.config
     line = Line(config.multicast, config.retransmit or config.replay, config.replay, config.address)
@@ -27,7 +27,7 @@ async def follow(venue: OutsideVenue, feed: Feed) -> None:
     await together(_read(receiver, feed), _count(receiver, feed))
 
 
-async def _read(receiver: Receiver, feed: Feed) -> None:
+async def _read(receiver: Receiver, feed: VenueFeed) -> None:
     books: dict[int, _Book] = {}
     unlisted = dict(feed.sources)
     async with aclosing(receiver.messages()) as batches:
@@ -51,7 +51,7 @@ async def _read(receiver: Receiver, feed: Feed) -> None:
                 source.fail(f"the feed does not carry {name}")
 
 
-async def _count(receiver: Receiver, feed: Feed) -> None:
+async def _count(receiver: Receiver, feed: VenueFeed) -> None:
     """Heartbeats confirm the books, unless they show that messages are missing."""
     while True:
         before = receiver.counts.copy()
@@ -65,7 +65,7 @@ async def _count(receiver: Receiver, feed: Feed) -> None:
 class _Book:
     """One symbol's price levels, summed from the orders of an ITCH feed."""
 
-    def __init__(self, source: Source, round_lot: int, former: _Book | None) -> None:
+    def __init__(self, source: SourceBook, round_lot: int, former: _Book | None) -> None:
         self.source, self._lot = source, Decimal(round_lot)
         self.is_open: bool = former.is_open if former else False
         self.orders: dict[int, tuple[str, int, int]] = former.orders if former else {}

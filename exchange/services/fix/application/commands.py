@@ -13,8 +13,8 @@ from exchange.client.decimals import INT64_MAX
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.position_side import closes
-from exchange.model.orders.term_table import LOW_FLAGS, NAMED_TERMS, Term, Unit
-from exchange.protocols.fix.codec import FIX42, Message, timestamp_ns, whole_number
+from exchange.model.orders.term_table import LOW_FLAGS, NAMED_TERMS, Term, TermUnit
+from exchange.protocols.fix.codec import FIX42, FixMessage, timestamp_ns, whole_number
 from exchange.protocols.fix.tags import TERM_TAGS, Tag, named
 from exchange.protocols.gateway_link.commands import PlainCancel, PlainOrder, PlainReplace
 from exchange.services.fix.application.listings import Listings
@@ -84,7 +84,7 @@ class LiveOrder(msgspec.Struct, frozen=True, gc=False):
 
 
 def new_order(
-    message: Message, instrument: Instrument, listings: Listings
+    message: FixMessage, instrument: Instrument, listings: Listings
 ) -> PlainOrder | pb.NewOrder:
     """A NewOrderSingle. Ordinary ones start from a cached translation of their recurring tags."""
     get = message.get
@@ -130,14 +130,16 @@ _templates: dict[tuple[str | None, ...], _Template] = {}  # an instrument is slo
 
 
 def _template(instrument: Instrument, texts: tuple[str | None, ...]) -> _Template:
-    message = Message((tag, text) for tag, text in zip(_TEMPLATE_TAGS, texts, strict=True) if text)
+    message = FixMessage(
+        (tag, text) for tag, text in zip(_TEMPLATE_TAGS, texts, strict=True) if text
+    )
     order = _translate(message, instrument)
     plain = PlainOrder(*(getattr(order, name) for name in PlainOrder.__struct_fields__))
     terms = order.terms if order.HasField("terms") else None
     return _Template(instrument, plain, terms, scales(instrument)[0])
 
 
-def _translate(message: Message, instrument: Instrument) -> pb.NewOrder:
+def _translate(message: FixMessage, instrument: Instrument) -> pb.NewOrder:
     px, qty = scales(instrument)
     get = message.get
     ord_type, time_in_force = message[40], get(59, "0")
@@ -165,7 +167,7 @@ def _translate(message: Message, instrument: Instrument) -> pb.NewOrder:
     return order
 
 
-def _add_instructions(order: pb.NewOrder, message: Message, instrument: Instrument) -> None:
+def _add_instructions(order: pb.NewOrder, message: FixMessage, instrument: Instrument) -> None:
     choice({instrument.currency: 0}, 15, message.get(15, instrument.currency))
     for code in message.get(18, "").split():
         order.flags |= choice(_INSTRUCTIONS, 18, code)
@@ -182,7 +184,7 @@ def _add_instructions(order: pb.NewOrder, message: Message, instrument: Instrume
         order.stp_mode = choice(_STP_MODES, 2964, mode)
 
 
-def _add_expiry(order: pb.NewOrder, message: Message, zone: tzinfo) -> None:
+def _add_expiry(order: pb.NewOrder, message: FixMessage, zone: tzinfo) -> None:
     if text := message.get(432):
         expire_at(order, 432, text, end_of_day_ns(text, zone))
     if text := message.get(126):
@@ -205,7 +207,7 @@ def expire_at(order: pb.NewOrder, tag: int, text: str, ns: int | None) -> None:
     order.expire_time.FromNanoseconds(ns)
 
 
-def _terms(order: pb.NewOrder, message: Message, instrument: Instrument) -> api.OrderTerms:
+def _terms(order: pb.NewOrder, message: FixMessage, instrument: Instrument) -> api.OrderTerms:
     px, qty = scales(instrument)
     get = message.get
     terms = api.OrderTerms()
@@ -243,25 +245,25 @@ def _terms(order: pb.NewOrder, message: Message, instrument: Instrument) -> api.
     return terms
 
 
-def _term_value(term: Term, message: Message, px: PriceScale, qty: int) -> int | str:
+def _term_value(term: Term, message: FixMessage, px: PriceScale, qty: int) -> int | str:
     match term.unit:
-        case Unit.PRICE:
+        case TermUnit.PRICE:
             return price(term.fix, message[term.fix], px)
-        case Unit.OFFSET | Unit.QUANTITY:
+        case TermUnit.OFFSET | TermUnit.QUANTITY:
             return units(
-                term.fix, message[term.fix], px.decimals if term.unit is Unit.OFFSET else qty
+                term.fix, message[term.fix], px.decimals if term.unit is TermUnit.OFFSET else qty
             )
-        case Unit.CHOICE:
+        case TermUnit.CHOICE:
             return choice(
                 {str(x.value): x.value for x in term.choices}, term.fix, message[term.fix]
             )
-        case Unit.COUNT:
+        case TermUnit.COUNT:
             return _number(message, term.fix, digits_max=9)
     return message[term.fix]
 
 
 def _add_trigger(
-    order: pb.NewOrder, terms: api.OrderTerms, message: Message, px: PriceScale
+    order: pb.NewOrder, terms: api.OrderTerms, message: FixMessage, px: PriceScale
 ) -> None:
     """Market-if-touched with a Price has a limit. TriggerType makes a plain order wait."""
     get = message.get
@@ -282,12 +284,12 @@ def _add_trigger(
     terms.stop_price = price(1102, required(message, 1102), px)
 
 
-def cancel(message: Message) -> PlainCancel:
+def cancel(message: FixMessage) -> PlainCancel:
     """An OrderCancelRequest."""
     return PlainCancel(message[11], *target(message, 41))
 
 
-def target(message: Message, tag: int) -> tuple[str, int]:
+def target(message: FixMessage, tag: int) -> tuple[str, int]:
     """The order that a request names: by client order id in `tag`, else by OrderID."""
     if message.get(tag, "NONE") == "NONE" and Tag.OrderID in message:
         return "", _number(message, 37)
@@ -295,7 +297,7 @@ def target(message: Message, tag: int) -> tuple[str, int]:
 
 
 def replace(
-    message: Message, new: pb.NewOrder, order: LiveOrder, now: api.Order | None
+    message: FixMessage, new: pb.NewOrder, order: LiveOrder, now: api.Order | None
 ) -> pb.ReplaceOrder:
     """An OrderCancelReplaceRequest, read as a `new` order. `now` is needed unless it `is_plain`."""
     old = now.terms if now else api.OrderTerms()
@@ -331,7 +333,7 @@ def replace(
     for term in filter(attrgetter("replace"), NAMED_TERMS):
         value = getattr(new.terms, term.name)
         is_given = (
-            (term.fix or Tag.PegOffsetValue) in message if term.unit is Unit.OFFSET else value
+            (term.fix or Tag.PegOffsetValue) in message if term.unit is TermUnit.OFFSET else value
         )
         if is_given and value != getattr(old, term.name):
             setattr(command.terms, term.name, value)
@@ -340,7 +342,7 @@ def replace(
     return command
 
 
-def plain_replace(message: Message, new: PlainOrder, order: LiveOrder) -> PlainReplace | None:
+def plain_replace(message: FixMessage, new: PlainOrder, order: LiveOrder) -> PlainReplace | None:
     """As `replace` for a request that `is_plain`; None unless it restates all the order's terms."""
     is_restated = _fixed_terms(new) == _fixed_terms(order) and new.account in {"", order.account}
     if not (is_restated and new.order_qty and new.price):
@@ -369,13 +371,13 @@ def is_same_type(old: int, new: int, *, waits: bool) -> bool:
 
 def _is_kept(term: Term, old: api.OrderTerms, new: api.OrderTerms) -> bool:
     before = getattr(old, term.name)
-    if term.unit is Unit.ID:  # the linked order's id may have changed
+    if term.unit is TermUnit.ID:  # the linked order's id may have changed
         return bool(before)
-    return term.unit is not Unit.CASH and bool(before == getattr(new, term.name))
+    return term.unit is not TermUnit.CASH and bool(before == getattr(new, term.name))
 
 
 def check_restated(
-    message: Message, new: pb.NewOrder, order: LiveOrder, now: api.Order | None
+    message: FixMessage, new: pb.NewOrder, order: LiveOrder, now: api.Order | None
 ) -> None:
     """Refuse a replace that leaves out an instruction, which in FIX means to remove it."""
     old = now.terms if now else api.OrderTerms()
@@ -407,7 +409,7 @@ _FLAGS_BY_TAG = {
 _TERMS = frozenset({126, 211, 432, 1094, 1100, 1138, 2964, *TERM_TAGS})
 
 
-def is_plain(message: Message, order: LiveOrder) -> bool:
+def is_plain(message: FixMessage, order: LiveOrder) -> bool:
     """Whether a replace can be translated without the order's present terms."""
     if (codes := message.get(18)) and any(FLAGS.get(x, 0) > LOW_FLAGS for x in codes.split()):
         return False
@@ -416,7 +418,7 @@ def is_plain(message: Message, order: LiveOrder) -> bool:
     return order.ord_type == api.ORD_TYPE_LIMIT and _TERMS.isdisjoint(message.tags)
 
 
-def mass_cancel(message: Message) -> pb.MassCancel:
+def mass_cancel(message: FixMessage) -> pb.MassCancel:
     """An OrderMassCancelRequest."""
     by_symbol = choice({"1": True, "7": False}, 530, message[530])
     return pb.MassCancel(
@@ -427,7 +429,7 @@ def mass_cancel(message: Message) -> pb.MassCancel:
     )
 
 
-def _number(message: Message, tag: int, digits_max: int = 18) -> int:
+def _number(message: FixMessage, tag: int, digits_max: int = 18) -> int:
     value = whole_number(message.get(tag, "0"), digits_max)
     if value is None:
         text = f"{named(tag)} {message[tag][:50]!r} is not a number of up to {digits_max} digits"

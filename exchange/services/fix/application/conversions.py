@@ -8,13 +8,13 @@ from msgspec.structs import replace
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.protocols.fix.codec import Message
+from exchange.protocols.fix.codec import FixMessage
 from exchange.services.fix.application.commands import LiveOrder, is_same_type
 from exchange.services.fix.application.values import TRIGGER_SOURCES
 
 
 def conversion(
-    message: Message, new: pb.NewOrder, order: LiveOrder, now: api.Order | None
+    message: FixMessage, new: pb.NewOrder, order: LiveOrder, now: api.Order | None
 ) -> api.ChangedTerms:
     """What differs; empty if nothing does. The arguments are those of `commands.replace`."""
     changed = api.ChangedTerms()

@@ -9,7 +9,7 @@ from contextlib import suppress
 
 from exchange.client import ClientError
 from exchange.errors import ClientFault
-from exchange.protocols.fix.codec import Message
+from exchange.protocols.fix.codec import FixMessage
 from exchange.protocols.fix.tags import Tag
 from exchange.services.fix.application.margin_requests import MarginRequests
 from exchange.services.fix.application.market_data import MarketData
@@ -50,7 +50,7 @@ class Dispatcher:
         self._checks_time = peer.config.check_transact_time
         self._routes: dict[str, list[Desk]] = {}
         self._forbidden: dict[str, str] = {}
-        self._queue: deque[Message] = deque()
+        self._queue: deque[FixMessage] = deque()
         self._queued_bytes = 0
         self._arrived = asyncio.Event()
         for desk in (
@@ -74,7 +74,7 @@ class Dispatcher:
                 if peer.login.copied_member and permission is not Permission.PUBLIC:
                     self._forbidden[msg_type] = "a staff drop copy takes no orders or order queries"
 
-    def on_message(self, message: Message) -> None:
+    def on_message(self, message: FixMessage) -> None:
         """Queue a request."""
         peer, msg_type = self._peer, message[35]
         if msg_type in self._forbidden:
@@ -104,7 +104,7 @@ class Dispatcher:
             text = f"MsgType {msg_type} is not supported; use one of {' '.join(self._routes)}"
             peer.session.business_reject(message, UNSUPPORTED_MESSAGE_TYPE, text)
 
-    def _enter(self, message: Message) -> bool:
+    def _enter(self, message: FixMessage) -> bool:
         """Deal with a request at once, which saves a turn of the loop. False if it must queue."""
         try:
             return not self._parents.takes(message) and self._orders.enter(message)
@@ -112,7 +112,7 @@ class Dispatcher:
             self._refuse(self._orders, message, error)
             return True
 
-    def _refuse(self, desk: Desk, message: Message, error: Exception) -> None:
+    def _refuse(self, desk: Desk, message: FixMessage, error: Exception) -> None:
         if isinstance(error, RefusalError):
             desk.refuse(message, error)
         elif isinstance(error, ClientError):

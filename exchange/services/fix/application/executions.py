@@ -24,13 +24,13 @@ from exchange.client import (
     SeqNotAvailableError,
     UnavailableError,
 )
-from exchange.client.shards.arrivals import Arrivals
+from exchange.client.shards.arrivals import MovedOrderBarrier
 from exchange.model.orders.forced import forced_cause
 from exchange.model.store.histories import Fork
 from exchange.model.store.shard_transfer import SESSION_BITS
 from exchange.model.store.shards import shard_number
 from exchange.model.units import NS_PER_S
-from exchange.protocols.fix.codec import Message, timestamp
+from exchange.protocols.fix.codec import FixMessage, timestamp
 from exchange.protocols.fix.session import CLOSED
 from exchange.protocols.fix.tags import Tag
 from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
@@ -73,10 +73,10 @@ class Executions:
         self._followers: dict[Shard, Follower] = {}
         self.reporter = Reporter(peer)
         self.naming = Naming(peer)
-        self._arrivals = Arrivals(
+        self._arrivals = MovedOrderBarrier(
             peer.ctx.shards, lambda shard: peer.journal.position(shard.number), _present
         )
-        self.waiting: dict[str, Message] = {}
+        self.waiting: dict[str, FixMessage] = {}
         self.targets: dict[str, Sequence[Shard]] = {}
         self.parts = MassCancelParts(peer.journal)
         self.answered = asyncio.Event()
@@ -351,7 +351,7 @@ class Executions:
             found.append((report.exec_id, query))
         return found
 
-    def _has_canceled(self, request: Message, report: AnyReport) -> bool | None:
+    def _has_canceled(self, request: FixMessage, report: AnyReport) -> bool | None:
         """Whether a cancel report answers the request of its id; None if only a lookup can tell.
 
         Such a report has the order's scope, not the request's, so another session may have sent it.
@@ -381,12 +381,12 @@ class Executions:
             return identity(meant) == identity(report)
         return request.get(41) == report.orig_cl_ord_id
 
-    def wait_for(self, key: str, request: Message) -> None:
+    def wait_for(self, key: str, request: FixMessage) -> None:
         """Expect the answer to a command on the stream."""
         self.waiting[key] = request
         self._member.askers.add(key, self)
 
-    def expect(self, request: Message, quotes: QuoteRequest | None) -> None:
+    def expect(self, request: FixMessage, quotes: QuoteRequest | None) -> None:
         """Wait for the answer to a request, or to each side of its quotes."""
         for key in quotes.open if quotes else (request[11],):
             self.wait_for(key, request)
@@ -397,7 +397,7 @@ class Executions:
                     request, quotes.open[key] if quotes else request
                 )
 
-    def _likely_targets(self, request: Message, entry: Mapping[int, str]) -> Sequence[Shard]:
+    def _likely_targets(self, request: FixMessage, entry: Mapping[int, str]) -> Sequence[Shard]:
         ctx = self.peer.ctx
         is_for_all = request.get(530) == "7" or (request[35] == "Z" and Tag.Symbol not in entry)
         return ctx.shards if is_for_all else [ctx.shard_of(entry.get(55, ""))]
@@ -406,7 +406,7 @@ class Executions:
         """Whether the answer to a command has to wait for a shard that is down."""
         return any(shard.is_down for shard in self.targets.get(key, ()))
 
-    def forget(self, request: Message) -> None:
+    def forget(self, request: FixMessage) -> None:
         """Stop waiting for a request. It stays unanswered."""
         for key in [key for key, known in self.waiting.items() if known is request]:
             self._member.askers.remove(key, self)
@@ -426,7 +426,7 @@ class Executions:
         self._quotes.clear()
         self.targets.clear()
 
-    def answer(self, key: str, problem: str = "") -> Message | None:
+    def answer(self, key: str, problem: str = "") -> FixMessage | None:
         """Stop waiting for a command. Returns its request if the caller must now answer that."""
         request = self.waiting.pop(key, None)
         if request is None:

@@ -10,7 +10,7 @@ from functools import lru_cache
 
 from exchange.model.reject import RejectReason
 from exchange.model.versions.rules_version import RULES_12
-from exchange.protocols.fix.codec import CACHED_FIELDS_MAX, Message
+from exchange.protocols.fix.codec import CACHED_FIELDS_MAX, FixMessage
 from exchange.protocols.fix.tags import named
 from exchange.services.fix.application.values import RefusalError
 from exchange.services.fix.field_tables import (
@@ -37,14 +37,14 @@ class FieldPolicy:
     def __init__(self, ignored: Iterable[int], *, is_strict: bool) -> None:
         self.ignored, self._is_strict = frozenset(ignored), is_strict
 
-    def trading_sessions(self, message: Message, rules_version: int) -> list[str]:
+    def trading_sessions(self, message: FixMessage, rules_version: int) -> list[str]:
         """The TradingSessionIDs that count. A lax session ignores what the market cannot apply."""
         is_applied = self._is_strict or rules_version >= RULES_12
         if not is_applied or SESSION_TAG in self.ignored:
             return []
         return message.every(SESSION_TAG)
 
-    def check(self, message: Message, *, is_parent: bool = False) -> None:
+    def check(self, message: FixMessage, *, is_parent: bool = False) -> None:
         """Raise RefusalError for the first field that can be neither applied nor ignored."""
         tags, kind = message.tags, PARENT if is_parent else message[35]
         find = _cached_doubts if len(tags) <= CACHED_FIELDS_MAX else _doubts

@@ -11,10 +11,10 @@ from collections.abc import Callable
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import ClientError, UnavailableError
-from exchange.client.channel.machine import Post, SessionMachine
-from exchange.client.orders.carriers import Carrier, Session
+from exchange.client.channel.command_tracker import CommandTracker, PendingBatch
+from exchange.client.orders.carriers import Carrier, SessionContext
 from exchange.client.shards.moved_symbols import is_misrouted
-from exchange.protocols.fix.codec import Message
+from exchange.protocols.fix.codec import FixMessage
 from exchange.protocols.gateway_link.commands import AnyCommand
 from exchange.protocols.gateway_link.reports import PlainResult
 from exchange.services.fix.application.executions import Executions
@@ -24,7 +24,7 @@ from exchange.services.fix.application.peer import Peer
 from exchange.services.fix.application.values import STALE, RefusalError
 from exchange.services.runtime import Shard
 
-Entry = tuple[Message, AnyCommand]
+Entry = tuple[FixMessage, AnyCommand]
 
 
 class Lane:
@@ -35,7 +35,7 @@ class Lane:
         peer: Peer,
         shard: Shard,
         executions: Executions,
-        refuse: Callable[[Message, RefusalError], None],
+        refuse: Callable[[FixMessage, RefusalError], None],
         reroute: Callable[[Entry, str], object],
     ) -> None:
         self._peer, self._shard, self._executions = peer, shard, executions
@@ -43,7 +43,7 @@ class Lane:
         self._waiting = executions.waiting
         self._age_max_s = peer.config.order_age_max_s
         self._unanswered = peer.journal.unanswered
-        self._machine = SessionMachine[Entry]()
+        self._machine = CommandTracker[Entry]()
         self._unsent, self._sent = self._machine.unsent, self._machine.sent
         self._misrouted: list[Entry] = []
         self._repeats: list[tuple[Entry, pb.CommandResult]] = []
@@ -86,7 +86,7 @@ class Lane:
         """Return when an order session has ended. Raises ClientError if none can be opened."""
         peer, ends = self._peer, asyncio.Queue[ClientError]()
         await self._executions.naming.register(self._shard)
-        carrier = await Session(
+        carrier = await SessionContext(
             *(peer.shared(self._shard), self._machine, self._on_answer, ends.put_nowait),
             cancel_on_disconnect=peer.login.cancel_on_disconnect,
             omit_reports=True,
@@ -125,7 +125,7 @@ class Lane:
         if self._carrier is not None:
             self._carrier.flush()
 
-    def _on_answer(self, post: Post[Entry]) -> None:
+    def _on_answer(self, post: PendingBatch[Entry]) -> None:
         self._has_results = True
         entry, (result,) = post.tag, post.results
         if type(result) is PlainResult:

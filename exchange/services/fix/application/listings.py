@@ -17,7 +17,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.notation.decimals import parse_units
 from exchange.model.reject import RejectReason
 from exchange.model.units import NS_PER_S
-from exchange.protocols.fix.codec import Field, Message
+from exchange.protocols.fix.codec import Field, FixMessage
 from exchange.protocols.fix.tags import Tag, named
 from exchange.schedule.moments import zone_of
 from exchange.services.fix.application.perpetuals import Perpetuals, is_undated_future
@@ -75,7 +75,7 @@ def block_of(pairs: Iterable[tuple[int, str]], ignored: frozenset[int]) -> Block
     return block if any(tag in INSTRUMENT for tag, _ in block) else ()
 
 
-def entry_blocks(message: Message, first: int, ignored: frozenset[int]) -> list[Block]:
+def entry_blocks(message: FixMessage, first: int, ignored: frozenset[int]) -> list[Block]:
     """The block of each entry of a group. A quote set's underlying belongs to all its entries."""
     entries: list[list[tuple[int, str]]] = []
     of_set: list[tuple[int, str]] = []

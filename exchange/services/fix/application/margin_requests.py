@@ -11,7 +11,7 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import perpetual_service_pb2 as pb
 from exchange.client import OutcomeUnknownError
 from exchange.model.money.perpetual import LEVERAGE_MAX
-from exchange.protocols.fix.codec import Field, Message
+from exchange.protocols.fix.codec import Field, FixMessage
 from exchange.protocols.fix.tags import Tag, named
 from exchange.services.fix.application.peer import Desk
 from exchange.services.fix.application.positions import MODES, account_of, holder
@@ -40,7 +40,7 @@ class MarginRequests(Desk):
 
     permissions = dict.fromkeys(_ID_TAGS, Permission.ORDER_SESSION)
 
-    async def handle(self, message: Message) -> None:
+    async def handle(self, message: FixMessage) -> None:
         """Carry out a request."""
         peer, kind = self.peer, message[35]
         check_age(message, peer.config)
@@ -66,11 +66,11 @@ class MarginRequests(Desk):
         else:
             self._answer(message, "applied before" if response.poss_dup else "", is_done=True)
 
-    def refuse(self, message: Message, error: RefusalError) -> None:
+    def refuse(self, message: FixMessage, error: RefusalError) -> None:
         """Answer that nothing was changed."""
         self._answer(message, str(error), is_done=False)
 
-    def _answer(self, request: Message, text: str, *, is_done: bool) -> None:
+    def _answer(self, request: FixMessage, text: str, *, is_done: bool) -> None:
         peer = self.peer
         body: list[Field]
         if request[35] == "AL":
@@ -87,12 +87,12 @@ class MarginRequests(Desk):
         peer.reply(request, kind, *body, (58, text))
 
 
-def _check_maintenance(message: Message) -> None:
+def _check_maintenance(message: FixMessage) -> None:
     choice({"3": None}, 709, message[709])
     choice(dict.fromkeys("12"), 712, message[712])
 
 
-def _position_mode(message: Message) -> pb.SetPositionModeRequest:
+def _position_mode(message: FixMessage) -> pb.SetPositionModeRequest:
     _check_maintenance(message)
     if Tag.Leverage in message or Tag.MarginMode in message:
         raise RefusalError(f"send {named(Tag.PositionMode)} in a request of its own")
@@ -100,7 +100,7 @@ def _position_mode(message: Message) -> pb.SetPositionModeRequest:
     return pb.SetPositionModeRequest(mode=mode)
 
 
-def _leverage(message: Message) -> pb.SetLeverageRequest:
+def _leverage(message: FixMessage) -> pb.SetLeverageRequest:
     _check_maintenance(message)
     leverage, mode = message.get(Tag.Leverage), message.get(Tag.MarginMode)
     if not (leverage or mode):
@@ -112,7 +112,7 @@ def _leverage(message: Message) -> pb.SetLeverageRequest:
     )
 
 
-def _move(message: Message) -> pb.MoveMarginRequest:
+def _move(message: FixMessage) -> pb.MoveMarginRequest:
     if (amount := Decimal(message[53])) <= 0:
         raise RefusalError(f"{named(53)} {message[53]} must be positive; 903=3 takes money out")
     mode = choice(MODES, Tag.MarginMode, message.get(Tag.MarginMode, "C"))

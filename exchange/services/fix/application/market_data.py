@@ -17,7 +17,7 @@ from exchange.cancellation import TaskGroup
 from exchange.client import OverloadedError, UnavailableError
 from exchange.client.feeds.local_book import Level
 from exchange.model.market.instrument import Instrument
-from exchange.protocols.fix.codec import Field, Message, timestamp
+from exchange.protocols.fix.codec import Field, FixMessage, timestamp
 from exchange.services.fix.application.listings import entry_blocks
 from exchange.services.fix.application.peer import Desk, Peer
 from exchange.services.fix.application.perpetuals import (
@@ -58,7 +58,7 @@ class MarketData(Desk):
 
     permissions = dict.fromkeys("V", Permission.PUBLIC)
 
-    async def handle(self, message: Message) -> None:
+    async def handle(self, message: FixMessage) -> None:
         """Send snapshots, or start or end a subscription."""
         peer, name = self.peer, message[262]
         if message[263] == "2":
@@ -97,7 +97,7 @@ class MarketData(Desk):
         for view in views:
             await view.snapshot()
 
-    def refuse(self, message: Message, error: RefusalError) -> None:
+    def refuse(self, message: FixMessage, error: RefusalError) -> None:
         """Answer with a MarketDataRequestReject."""
         code = _REJECT_REASONS.get(error.reason)
         self.peer.send("Y", (262, message[262]), (281, code), (58, error))
@@ -112,7 +112,7 @@ async def _follow(views: list[_View]) -> None:
 class _View:
     """What one request sees of one instrument."""
 
-    def __init__(self, peer: Peer, request: Message, instrument: Instrument) -> None:
+    def __init__(self, peer: Peer, request: FixMessage, instrument: Instrument) -> None:
         self._peer = peer
         self._name = request[262]
         self._types = set(request.every(269))

@@ -16,7 +16,7 @@ from exchange.model.orders.identity import is_session_scope, session_scope
 from exchange.model.store.namespaces import SESSION_SCOPES
 from exchange.model.venue.editions import default_of
 from exchange.model.versions.rules_version import RULES_10
-from exchange.protocols.fix.codec import Message, whole_number
+from exchange.protocols.fix.codec import FixMessage, whole_number
 from exchange.protocols.gateway_link.commands import AnyCommand, PlainOrder
 from exchange.protocols.gateway_link.reports import AnyReport
 from exchange.services.fix.application.parties import SOURCE_PREFIX, kept_tags, tags_of
@@ -36,7 +36,7 @@ class Form(NamedTuple):
     has_parties: bool = False
 
 
-def stated_order_id(message: Message) -> int:
+def stated_order_id(message: FixMessage) -> int:
     """OrderID (37); 0 if it is absent or a placeholder such as NONE."""
     return whole_number(message.get(37, "0"), 18) or 0
 
@@ -86,7 +86,7 @@ class Naming:
             if not shard.directory.records.version(SESSION_SCOPES, key):
                 await shard.client.put_record(SESSION_SCOPES, key, b"{}")
 
-    def complete(self, command: AnyCommand, message: Message) -> None:
+    def complete(self, command: AnyCommand, message: FixMessage) -> None:
         """Add the scope, and what identifies or describes the order. Raises RefusalError."""
         if not self.form.has_identity:
             return
@@ -102,7 +102,7 @@ class Naming:
             if side := SIDES.get(message.get(54, "")):
                 command.side = side
 
-    def lookup(self, cl_ord_id: str, order_id: int, message: Message) -> pb.GetOrderRequest:
+    def lookup(self, cl_ord_id: str, order_id: int, message: FixMessage) -> pb.GetOrderRequest:
         """The query for the order that a request means."""
         account = self._account(message) if self.form.has_identity else ""
         return pb.GetOrderRequest(
@@ -119,7 +119,7 @@ class Naming:
         """Whether ids of a scope can be this session's."""
         return scope == self.scope if self.scope else not is_session_scope(scope)
 
-    def is_for(self, request: Message, row: AnyReport | pb.MassCancelReport) -> bool:
+    def is_for(self, request: FixMessage, row: AnyReport | pb.MassCancelReport) -> bool:
         """Whether a report with a request's id is in the request's scope."""
         if row.id_scope == self.scope:
             return True
@@ -127,7 +127,7 @@ class Naming:
             return False
         return row.account == (request.get(1) or self._peer.first_account())
 
-    def _account(self, message: Message) -> str:
+    def _account(self, message: FixMessage) -> str:
         """Account (1) limits a request to that account's orders only if it is independent."""
         if not (name := message.get(1, "")):
             return ""

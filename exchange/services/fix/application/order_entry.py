@@ -18,7 +18,7 @@ from exchange.client.decimals import INT64_MAX
 from exchange.model.market.instrument import Instrument
 from exchange.model.venue.editions import default_of
 from exchange.model.versions.rules_version import RULES_11
-from exchange.protocols.fix.codec import Message, parse
+from exchange.protocols.fix.codec import FixMessage, parse
 from exchange.protocols.fix.tags import Tag
 from exchange.protocols.gateway_link.commands import AnyCommand, PlainOrder, PlainReplace
 from exchange.protocols.gateway_link.conversions import compact_replace, order_message
@@ -60,7 +60,7 @@ class OrderEntry(Desk):
             for shard in peer.ctx.shards
         }
 
-    async def start(self) -> list[Message]:
+    async def start(self) -> list[FixMessage]:
         """Start reporting. Returns the requests of earlier connections that are still to do."""
         recovered, self._recovered = self._recovered, []
         peer, executions = self.peer, self.executions
@@ -84,7 +84,7 @@ class OrderEntry(Desk):
             peer.spawn(lane.run())
         return [m for m in recovered if m.raw in self._unanswered and m.raw not in held]
 
-    def enter(self, message: Message) -> bool:
+    def enter(self, message: FixMessage) -> bool:
         """As `handle` for an order, cancel or replace, but False if that might have to wait."""
         ctx, key, waiting = self.peer.ctx, message[11], self._waiting
         if key in waiting or len(waiting) >= _in_flight_max(message):
@@ -105,7 +105,7 @@ class OrderEntry(Desk):
         self._queue((message, command), symbol)
         return True
 
-    def _change(self, message: Message) -> bool:
+    def _change(self, message: FixMessage) -> bool:
         """Queue a cancel or ordinary replace that agrees with a cached order."""
         name, is_sharded = message.get(41, ""), self.peer.ctx.is_sharded
         order = self.executions.live.get(name)
@@ -132,7 +132,7 @@ class OrderEntry(Desk):
         self._queue((message, command), symbol)
         return True
 
-    async def handle(self, message: Message) -> None:
+    async def handle(self, message: FixMessage) -> None:
         """Translate a request and queue it for the exchange."""
         key, msg_type = message.get(11, ""), message[35]
         most = _in_flight_max(message)
@@ -173,7 +173,9 @@ class OrderEntry(Desk):
             if self._queue((message, command), symbol) == BATCH_MAX:
                 await asyncio.sleep(0)
 
-    def refuse(self, message: Message, error: RefusalError, order: api.Order | None = None) -> None:
+    def refuse(
+        self, message: FixMessage, error: RefusalError, order: api.Order | None = None
+    ) -> None:
         """Reject a request that has not reached the market."""
         self.peer.answered(message, str(error))
         known = live_order(order) if order else self.executions.live.get(message.get(41, ""))
@@ -185,7 +187,7 @@ class OrderEntry(Desk):
         while self._answerable():
             await self._next_answer()
 
-    async def find(self, message: Message, tag: int, scope: int | None = None) -> api.Order:
+    async def find(self, message: FixMessage, tag: int, scope: int | None = None) -> api.Order:
         """The order that a request names, after all earlier requests. Raises RefusalError."""
         cl_ord_id, order_id = commands.target(message, tag)
         await self.settle()
@@ -209,7 +211,7 @@ class OrderEntry(Desk):
             query.symbol = ""
         return cast("api.Order", (await self.peer.client.call(query)).order)
 
-    async def _forget_namesake(self, message: Message) -> None:
+    async def _forget_namesake(self, message: FixMessage) -> None:
         """Uncache the order of an OrigClOrdID, if the request may mean one on another shard."""
         name, live = message.get(41, ""), self.executions.live
         if (known := live.get(name)) is None:
@@ -223,7 +225,7 @@ class OrderEntry(Desk):
             if live_order(await self.find(message, 41)).identity != known.identity:
                 live.pop(name, None)
 
-    def _needs_answer(self, message: Message) -> bool:
+    def _needs_answer(self, message: FixMessage) -> bool:
         """Whether a cancel or replace must be compared with an order that is still in flight.
 
         The earlier request cannot stand in for that order. If it is rejected, its id may name
@@ -236,7 +238,7 @@ class OrderEntry(Desk):
             return is_in_flight or self._changing_terms in self._waiting
         return is_in_flight and self.naming.form.has_identity and bool(stated_order_id(message))
 
-    async def _change_after_answer(self, message: Message) -> bool:
+    async def _change_after_answer(self, message: FixMessage) -> bool:
         """As `_change`, once the named request is answered. If False, all earlier ones are."""
         while message.get(41) in self._waiting:
             await self._next_answer()
@@ -246,7 +248,7 @@ class OrderEntry(Desk):
         await self.settle()
         return False
 
-    async def _command(self, message: Message) -> AnyCommand | None:
+    async def _command(self, message: FixMessage) -> AnyCommand | None:
         """None if the request has been answered instead."""
         msg_type = message[35]
         if msg_type == "D":
@@ -268,7 +270,7 @@ class OrderEntry(Desk):
             return None
         return commands.cancel(message) if msg_type == "F" else await self._replace(message)
 
-    def _identify(self, message: Message, *, must_be_sure: bool = False) -> Instrument | None:
+    def _identify(self, message: FixMessage, *, must_be_sure: bool = False) -> Instrument | None:
         """The instrument that a request names; None if that takes more than a lookup."""
         peer = self.peer
         if BLOCK_TAGS.isdisjoint(message.tags) or not (block := peer.block(message)):
@@ -280,7 +282,7 @@ class OrderEntry(Desk):
         except RefusalError:
             return None  # `handle` tries again with a fresh directory, and answers
 
-    async def _names_another_instrument(self, message: Message) -> bool:
+    async def _names_another_instrument(self, message: FixMessage) -> bool:
         """Reject a cancel or replace whose Instrument block does not describe its order's.
 
         A block that fits several listings, or none by their present names, may still do that.
@@ -304,7 +306,7 @@ class OrderEntry(Desk):
         _use(message, instrument)
         return False
 
-    async def _is_resent(self, message: Message) -> bool:
+    async def _is_resent(self, message: FixMessage) -> bool:
         """Answer a repeat with its order's status, where the engine would not recognise it."""
         if not _is_repeat(message):
             return False
@@ -324,7 +326,7 @@ class OrderEntry(Desk):
                 return True
         return False
 
-    async def _is_contradictory(self, message: Message) -> bool:
+    async def _is_contradictory(self, message: FixMessage) -> bool:
         """Reject a request that disagrees with the order of its OrigClOrdID.
 
         The engine checks this too, but knows only its shard, and answers about the OrderID.
@@ -350,7 +352,7 @@ class OrderEntry(Desk):
         self.refuse(message, RefusalError(text, api.REJECT_REASON_ORDER_MISMATCH), order)
         return True
 
-    def _expect(self, recovered: list[Message]) -> None:
+    def _expect(self, recovered: list[FixMessage]) -> None:
         for message in reversed(recovered):
             quotes = QuoteRequest(message) if message[35] in QUOTE_TYPES else None
             if quotes:
@@ -359,7 +361,7 @@ class OrderEntry(Desk):
                 self._identify(message)
             self.executions.expect(message, quotes)
 
-    async def _resume(self, requests: list[Message], shards: set[Shard]) -> None:
+    async def _resume(self, requests: list[FixMessage], shards: set[Shard]) -> None:
         """Go on with recovered requests once their shards are back and have been read."""
         for shard in shards:
             await self.executions.read(shard)
@@ -373,7 +375,7 @@ class OrderEntry(Desk):
                 except ClientError as error:
                     self.refuse(message, RefusalError(str(error)))
 
-    async def _symbol(self, message: Message, command: AnyCommand) -> str:
+    async def _symbol(self, message: FixMessage, command: AnyCommand) -> str:
         """The symbol whose shard takes a command; "" for all shards."""
         ctx, live = self.peer.ctx, self.executions.live
         if isinstance(command, PlainOrder | pb.NewOrder | pb.MassCancel):
@@ -429,7 +431,7 @@ class OrderEntry(Desk):
         version = await shard.if_up(shard.client.rules_version())
         return version is None or version >= RULES_11  # None: it is refused for the outage
 
-    def _needs_terms(self, message: Message, order: commands.LiveOrder) -> bool:
+    def _needs_terms(self, message: FixMessage, order: commands.LiveOrder) -> bool:
         """Whether a replace must be compared with more than is cached of its order."""
         compares_terms = self.peer.config.full_replace or SESSION_TAG in message
         return (
@@ -438,7 +440,7 @@ class OrderEntry(Desk):
             or not commands.is_plain(message, order)
         )
 
-    def _plain_replace(self, message: Message, order: commands.LiveOrder) -> PlainReplace | None:
+    def _plain_replace(self, message: FixMessage, order: commands.LiveOrder) -> PlainReplace | None:
         """None unless a replace changes only quantity and price, and needs no query."""
         instrument = self.peer.ctx.directory.instrument_by_symbol(order.symbol)
         is_whole = message.get(54) and message.get(40)
@@ -454,7 +456,7 @@ class OrderEntry(Desk):
         declined = self.executions.reporter.adjustment(order.identity).order_qty
         return min(max(1, qty + declined), INT64_MAX) if qty > 0 else qty
 
-    async def _replace(self, message: Message) -> PlainReplace | pb.ReplaceOrder | None:
+    async def _replace(self, message: FixMessage) -> PlainReplace | pb.ReplaceOrder | None:
         order, now = self.executions.live.get(message.get(41, "")), None
         if order and (plain := self._plain_replace(message, order)):
             return plain
@@ -484,7 +486,7 @@ class OrderEntry(Desk):
         return compact
 
 
-def _use(message: Message, instrument: Instrument) -> Instrument:
+def _use(message: FixMessage, instrument: Instrument) -> Instrument:
     """Let a request go on under the listing's symbol."""
     if message.get(55) != instrument.symbol:
         message.setdefault(SENT_SYMBOL, message.get(55, "[N/A]"))
@@ -492,9 +494,9 @@ def _use(message: Message, instrument: Instrument) -> Instrument:
     return instrument
 
 
-def _in_flight_max(message: Message) -> int:
+def _in_flight_max(message: FixMessage) -> int:
     return IN_FLIGHT_MAX // (1 + len(message.raw) // 1024)  # every commit stores them all
 
 
-def _is_repeat(message: Message) -> bool:
+def _is_repeat(message: FixMessage) -> bool:
     return "Y" in {message.get(97), message.get(43)}

@@ -6,7 +6,7 @@ from exchange.api.v1.common_pb2 import REJECT_REASON_UNKNOWN_ORDER
 from exchange.api.v1.order_history_service_pb2 import GetOrderRecordRequest
 from exchange.client import ClientError, NotFoundError
 from exchange.model.enums import CancelReason
-from exchange.protocols.fix.codec import Field, Message
+from exchange.protocols.fix.codec import Field, FixMessage
 from exchange.services.fix.application import commands
 from exchange.services.fix.application.order_entry import OrderEntry
 from exchange.services.fix.application.peer import Desk, Peer
@@ -28,7 +28,7 @@ class OrderStatus(Desk):
         self._orders = orders
         self._reporter = orders.executions.reporter
 
-    async def handle(self, message: Message) -> None:
+    async def handle(self, message: FixMessage) -> None:
         """Answer with one ExecutionReport per order."""
         await self._orders.executions.catch_up(self.peer.ctx.shards)  # missed reports come first
         if message[35] == "AF":
@@ -43,7 +43,7 @@ class OrderStatus(Desk):
                 raise
             self._none(message, str(error), (790, message.get(790)))
 
-    async def _status(self, message: Message) -> None:
+    async def _status(self, message: FixMessage) -> None:
         cl_ord_id, order_id = commands.target(message, 11)
         await self._orders.settle()
         query = self._orders.naming.lookup(cl_ord_id, order_id, message)
@@ -62,7 +62,7 @@ class OrderStatus(Desk):
             reason = CancelReason(record.cancel_reason).name
         self._reporter.status(order, (790, message.get(790)), (58, reason or None), units=units)
 
-    async def _mass_status(self, message: Message) -> None:
+    async def _mass_status(self, message: FixMessage) -> None:
         peer = self.peer
         by_symbol = choice({"1": True, "7": False, "8": False}, 585, message[585])
         symbol = (await peer.instrument(message)).symbol if by_symbol else ""
@@ -81,6 +81,6 @@ class OrderStatus(Desk):
             if number % REPORTS_AT_ONCE == 0:
                 await peer.pace()
 
-    def _none(self, message: Message, text: str, *extra: Field) -> None:
+    def _none(self, message: FixMessage, text: str, *extra: Field) -> None:
         body = no_order(self.peer, message, "I", REJECT_REASON_UNKNOWN_ORDER, text)
         self.peer.reply(message, "8", (17, gateway_id()), *extra, *body)

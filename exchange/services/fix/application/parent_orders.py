@@ -18,7 +18,7 @@ from exchange.api.v1.common_pb2 import (
 from exchange.client import NotFoundError, OutcomeUnknownError, RefusedError, UnavailableError
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import PRICE_DECIMALS
-from exchange.protocols.fix.codec import Field, Message
+from exchange.protocols.fix.codec import Field, FixMessage
 from exchange.protocols.fix.session import FULL_ROUTE
 from exchange.protocols.fix.tags import Tag
 from exchange.services.fix.application.naming import Naming
@@ -66,12 +66,12 @@ class ParentOrders(Desk):
         self._today = ""
         self._follower = peer.spawn(self._follow()) if self._notes else None
 
-    def takes(self, message: Message) -> bool:
+    def takes(self, message: FixMessage) -> bool:
         """New orders with a strategy, and whatever names a parent of this session."""
         is_new = message[35] == "D" and (847 in message or _is_routed(message))  # noqa: PLR2004 - a tag
         return is_new or bool(self._notes and self._find(message))
 
-    async def handle(self, message: Message) -> None:
+    async def handle(self, message: FixMessage) -> None:
         """Submit, amend, pause, cancel or report."""
         async with self._turn:
             key, kind = self._find(message), message[35]
@@ -88,7 +88,7 @@ class ParentOrders(Desk):
                 await self._change(key, message)
             self.peer.journal.unanswered.pop(message.raw, None)
 
-    def refuse(self, message: Message, error: RefusalError) -> None:
+    def refuse(self, message: FixMessage, error: RefusalError) -> None:
         """Reject a request."""
         self.peer.journal.unanswered.pop(message.raw, None)
         if message[35] == "H":
@@ -97,7 +97,7 @@ class ParentOrders(Desk):
         status = _status(self._last(key)) if (key := self._find(message)) else "8"
         reject(self.peer, message, error.reason, str(error), status=status)
 
-    def _find(self, message: Message) -> int:
+    def _find(self, message: FixMessage) -> int:
         if (today := message[52][:8]) != self._today:
             self._today = today
             for key, note in list(self._notes.items()):
@@ -108,11 +108,11 @@ class ParentOrders(Desk):
             message.get(41 if message[35] in "FG" else 11) or message.get(37, ""), 0
         )
 
-    def _check(self, message: Message) -> None:
+    def _check(self, message: FixMessage) -> None:
         check_age(message, self.peer.config)
         self.peer.policy.check(message, is_parent=True)
 
-    async def _submit(self, message: Message) -> None:
+    async def _submit(self, message: FixMessage) -> None:
         self._check(message)
         symbol = required(message, 55)
         if self.peer.block(message) or Tag.Currency in message:
@@ -160,7 +160,7 @@ class ParentOrders(Desk):
                     raise
         raise RefusalError("this ClOrdID (11) was already used", REJECT_REASON_DUPLICATE_CL_ORD_ID)
 
-    async def _change(self, key: int, message: Message) -> None:
+    async def _change(self, key: int, message: FixMessage) -> None:
         note, last = self._notes[key], self._last(key)
         symbol = message.get(55, last.symbol)
         if block := self.peer.block(message):
@@ -179,7 +179,7 @@ class ParentOrders(Desk):
         self._by_name[message[11]] = key
         self._send(key, exec_type, parent, (41, self._notes[key]["names"][-2]))
 
-    async def _replace(self, parent_id: str, first: dict[str, str], message: Message) -> Any:
+    async def _replace(self, parent_id: str, first: dict[str, str], message: FixMessage) -> Any:
         self._check(message)
         terms = _terms(message)
         pauses = choice({"S": True, "q": False}, 18, message.get(18, "q"))
@@ -310,11 +310,11 @@ def _status(parent: pb.ParentOrder) -> str:
     return _STATUSES.get(parent.state, "0" if parent.filled_qty == "0" else "1")
 
 
-def _is_routed(message: Message) -> bool:
+def _is_routed(message: FixMessage) -> bool:
     return message.get(100, "").upper() == "SMART"
 
 
-def _terms(message: Message) -> dict[str, str]:
+def _terms(message: FixMessage) -> dict[str, str]:
     if message.get(100) and not _is_routed(message):
         text = "ExDestination (100) is not supported in a parent order, except for SMART"
         raise RefusalError(text, REJECT_REASON_INSTRUCTION_NOT_SUPPORTED)

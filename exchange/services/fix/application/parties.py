@@ -13,7 +13,7 @@ from functools import lru_cache
 from typing import NamedTuple
 from urllib.parse import quote, unquote
 
-from exchange.protocols.fix.codec import Field, Message, clean
+from exchange.protocols.fix.codec import Field, FixMessage, clean
 from exchange.protocols.fix.session import FULL_ROUTE
 from exchange.services.fix.application.values import SENT_SYMBOL, RefusalError
 
@@ -48,7 +48,7 @@ def kept_tags(echoed: Iterable[int], *, routing: bool, is_fix42: bool) -> frozen
     return _KEPT.union(echoed, route, FIX42_ROLES if is_fix42 else ())
 
 
-def tags_of(message: Message, wanted: frozenset[int] = _KEPT, *, must_fit: bool = True) -> str:
+def tags_of(message: FixMessage, wanted: frozenset[int] = _KEPT, *, must_fit: bool = True) -> str:
     """What is kept of a NewOrderSingle. Personal data is left out.
 
     If that is too long, it raises RefusalError with `must_fit`, and else keeps the first entries.

@@ -17,9 +17,9 @@ from exchange.cancellation import cancel_until_done
 from exchange.client import AsyncClient, ClientError
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.market.instrument import Instrument
-from exchange.protocols.fix.codec import FIX42, FIXT11, Field, Message, fields, precise_timestamp
-from exchange.protocols.fix.connection import Connection
-from exchange.protocols.fix.session import FULL_ROUTE, Session, reverse_route
+from exchange.protocols.fix.codec import FIX42, FIXT11, Field, FixMessage, fields, precise_timestamp
+from exchange.protocols.fix.connection import FixConnection
+from exchange.protocols.fix.session import FULL_ROUTE, FixSession, reverse_route
 from exchange.services.fix.application import fix42
 from exchange.services.fix.application.field_policy import FieldPolicy
 from exchange.services.fix.application.listings import Block, Listings, block_of
@@ -69,8 +69,8 @@ class Peer:
         self,
         ctx: Context[Any],
         login: Login,
-        session: Session,
-        connection: Connection,
+        session: FixSession,
+        connection: FixConnection,
         journal: StoredJournal,
         *,
         listings: Listings,
@@ -133,7 +133,7 @@ class Peer:
 
     async def instrument(self, message: Mapping[int, str]) -> Instrument:
         """The instrument that a request or a bare Symbol (55) names. Raises RefusalError."""
-        if isinstance(message, Message) and (block := self.block(message)):
+        if isinstance(message, FixMessage) and (block := self.block(message)):
             return await self.resolve(block)
         symbol = required(message, 55)
         if (found := self.ctx.directory.instrument_by_symbol(symbol)) is None:
@@ -143,7 +143,7 @@ class Peer:
                 raise RefusalError(text, REJECT_REASON_UNKNOWN_SYMBOL)
         return found
 
-    def block(self, message: Message) -> Block:
+    def block(self, message: FixMessage) -> Block:
         """A request's Instrument block; empty if it has no more than a symbol."""
         return block_of(zip(message.tags, message.texts, strict=True), self.policy.ignored)
 
@@ -174,7 +174,7 @@ class Peer:
         if not all(self.ctx.directory.instrument_by_symbol(name) for name in symbols if name):
             await self.ctx.sync()
 
-    def answered(self, request: Message, problem: str = "") -> None:
+    def answered(self, request: FixMessage, problem: str = "") -> None:
         """Stop keeping an order request, whose answer is about to be sent."""
         arrived_s = self.journal.unanswered.pop(request.raw, None)
         if self.ctx.traces is not None and arrived_s is not None:
@@ -190,7 +190,7 @@ class Peer:
         return task
 
     def subscribe(
-        self, desk: Desk, request: Message, name: str, work: Callable[[], Work], weight: int = 1
+        self, desk: Desk, request: FixMessage, name: str, work: Callable[[], Work], weight: int = 1
     ) -> None:
         """Run a subscription under its request id. Raises RefusalError."""
         key, running = (request[35], name), self._subscriptions
@@ -211,7 +211,7 @@ class Peer:
 
         running[key] = self.spawn(guarded()), weight
 
-    def unsubscribe(self, request: Message, name: str) -> None:
+    def unsubscribe(self, request: FixMessage, name: str) -> None:
         """End a subscription. Raises RefusalError if there is none."""
         if (found := self._subscriptions.pop((request[35], name), None)) is None:
             raise RefusalError(f"no subscription has the request id {name[:50]!r}")
@@ -248,15 +248,15 @@ class Desk:
     def __init__(self, peer: Peer) -> None:
         self.peer = peer
 
-    def takes(self, message: Message) -> bool:
+    def takes(self, message: FixMessage) -> bool:
         """Whether this desk wants a message. The first desk that does gets it."""
         return True
 
-    async def handle(self, message: Message) -> None:
+    async def handle(self, message: FixMessage) -> None:
         """Answer a message; later ones wait. May raise RefusalError or ClientError."""
         raise NotImplementedError
 
-    def refuse(self, message: Message, error: RefusalError) -> None:
+    def refuse(self, message: FixMessage, error: RefusalError) -> None:
         """Answer a message that was not carried out."""
         reason = 2 if error.reason == REJECT_REASON_UNKNOWN_SYMBOL else 0
         self.peer.session.business_reject(message, reason, str(error))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from exchange.api.v1 import perpetual_service_pb2 as pb
-from exchange.protocols.fix.codec import Field, Message
+from exchange.protocols.fix.codec import Field, FixMessage
 from exchange.services.fix.application.peer import Desk, Peer
 from exchange.services.fix.application.perpetuals import pairs
 from exchange.services.fix.application.rejects import gateway_id
@@ -18,12 +18,12 @@ _VALID, _INVALID, _NONE_FOUND = range(3)
 _COMPLETED, _REJECTED = 0, 2
 
 
-def account_of(peer: Peer, request: Message) -> str:
+def account_of(peer: Peer, request: FixMessage) -> str:
     """Account (1), or the login's default."""
     return request.get(1) or peer.login.principal.account or peer.first_account()
 
 
-def holder(peer: Peer, request: Message) -> list[Field]:
+def holder(peer: Peer, request: FixMessage) -> list[Field]:
     """The member as the executing firm, and the account."""
     party = (448, peer.login.principal.member), (447, "D"), (452, 1)
     return [(453, 1), *party, (1, account_of(peer, request)), (581, 1)]
@@ -34,7 +34,7 @@ class Positions(Desk):
 
     permissions = dict.fromkeys(["AN"], Permission.MEMBER_READ)
 
-    async def handle(self, message: Message) -> None:
+    async def handle(self, message: FixMessage) -> None:
         """Acknowledge, and send a PositionReport for each perpetual that the account has used."""
         peer, symbol = self.peer, ""
         for tag in (724, 263):
@@ -57,11 +57,11 @@ class Positions(Desk):
             self._answer(message, "AP", (724, 0), *result, (715, day), *body)
             await peer.pace()
 
-    def refuse(self, message: Message, error: RefusalError) -> None:
+    def refuse(self, message: FixMessage, error: RefusalError) -> None:
         """Answer with a rejecting acknowledgement."""
         self._answer(message, "AO", (728, _INVALID), (729, _REJECTED), (58, error))
 
-    def _answer(self, request: Message, msg_type: str, *body: Field) -> None:
+    def _answer(self, request: FixMessage, msg_type: str, *body: Field) -> None:
         ids = (721, gateway_id()), (710, request[710])
         self.peer.reply(request, msg_type, *ids, *holder(self.peer, request), *body)
 

@@ -9,7 +9,7 @@ from contextlib import suppress
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.model.market.instrument import Instrument
-from exchange.protocols.fix.codec import Field, Message, timestamp_ns
+from exchange.protocols.fix.codec import Field, FixMessage, timestamp_ns
 from exchange.protocols.fix.tags import Tag
 from exchange.services.fix.application.commands import expire_at
 from exchange.services.fix.application.listings import BLOCK_TAGS, Block, entry_blocks
@@ -38,7 +38,7 @@ class QuoteRequest:
             message alone, so they are the same after a restart.
     """
 
-    def __init__(self, message: Message) -> None:
+    def __init__(self, message: FixMessage) -> None:
         self._message = message
         self._problems: list[tuple[dict[int, str], str]] = []
         digest = base64.urlsafe_b64encode(hashlib.sha256(message.raw.encode()).digest())
@@ -141,7 +141,7 @@ def _add_terms(order: pb.NewOrder, entry: dict[int, str], instrument: Instrument
             expire_at(order, tag, text, timestamp_ns(text))
 
 
-def _quote_sets(message: Message) -> list[dict[int, str]]:
+def _quote_sets(message: FixMessage) -> list[dict[int, str]]:
     """The QuoteSetID and QuoteSetValidUntilTime of each entry."""
     found, current = [], {302: "1"}
     for tag, text in zip(message.tags, message.texts, strict=True):

@@ -7,7 +7,7 @@ import time
 from exchange.model.enums import InstrumentStatus, Phase
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
-from exchange.protocols.fix.codec import Field, Message
+from exchange.protocols.fix.codec import Field, FixMessage
 from exchange.rpc.translate.instrument_terms import further_shares
 from exchange.services.fix.application.listings import KINDS
 from exchange.services.fix.application.peer import Desk
@@ -36,7 +36,7 @@ class ReferenceData(Desk):
 
     permissions = dict.fromkeys("xceg", Permission.PUBLIC)
 
-    async def handle(self, message: Message) -> None:
+    async def handle(self, message: FixMessage) -> None:
         """Answer a request, or start or end a subscription."""
         if message[35] == "x":
             await self._list(message)
@@ -55,7 +55,7 @@ class ReferenceData(Desk):
         else:
             await self._status(message, symbols)
 
-    async def _status(self, request: Message, symbols: list[str]) -> None:
+    async def _status(self, request: FixMessage, symbols: list[str]) -> None:
         phases: dict[str, int] = {}
         last: list[Field] = []
         bands: list[Field] = []
@@ -90,7 +90,7 @@ class ReferenceData(Desk):
             and security_type in {None, KINDS[each.asset_class].security_types[0]}
         ]
 
-    async def _define(self, request: Message) -> None:
+    async def _define(self, request: FixMessage) -> None:
         """One SecurityDefinition for the instrument that is named, or for each of a list."""
         peer = self.peer
         is_list = choice({"0": False, "1": False, "3": True}, 321, request[321])
@@ -117,7 +117,7 @@ class ReferenceData(Desk):
             peer.send("d", (320, request[320]), (322, gateway_id()), (323, kind), total, *body)
             await peer.pace()
 
-    async def _list(self, request: Message) -> None:
+    async def _list(self, request: FixMessage) -> None:
         peer, kind = self.peer, request[559]
         found = [
             each

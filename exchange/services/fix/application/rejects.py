@@ -5,7 +5,7 @@ from __future__ import annotations
 import uuid
 
 from exchange.model.reject import RejectReason as R
-from exchange.protocols.fix.codec import Field, Message
+from exchange.protocols.fix.codec import Field, FixMessage
 from exchange.services.fix.application.peer import Peer
 from exchange.services.fix.application.values import SENT_SYMBOL, STALE
 
@@ -51,7 +51,9 @@ def gateway_id() -> str:
     return f"G{uuid.uuid4().hex[1:]}"
 
 
-def no_order(peer: Peer, request: Message, exec_type: str, reason: int, text: str) -> list[Field]:
+def no_order(
+    peer: Peer, request: FixMessage, exec_type: str, reason: int, text: str
+) -> list[Field]:
     """The fields of an ExecutionReport about an order that does not exist."""
     get = request.get
     return [
@@ -69,7 +71,7 @@ def no_order(peer: Peer, request: Message, exec_type: str, reason: int, text: st
 
 def reject(
     peer: Peer,
-    request: Message,
+    request: FixMessage,
     reason: int,
     text: str,
     *,

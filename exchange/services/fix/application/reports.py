@@ -14,10 +14,10 @@ from exchange.api.v1.order_service_pb2 import ExecutionReport
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.forced import FORCED_SOURCES, forced_cause
-from exchange.model.orders.term_table import Unit
+from exchange.model.orders.term_table import TermUnit
 from exchange.native.topics import FIX as NATIVE
 from exchange.protocols.fix.codec import Field, clean, fields, timestamp
-from exchange.protocols.fix.layout import Kind, Step, Writer, writer
+from exchange.protocols.fix.layout import TemplateField, TemplateFieldKind, Writer, writer
 from exchange.protocols.fix.session import FULL_ROUTE, reverse_route
 from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
 from exchange.services.fix.application.naming import identity
@@ -396,7 +396,7 @@ def _instructions(order: OrderState, terms: api.OrderTerms, px: PriceScale, qty:
         offset = terms.trail if order.side == api.SIDE_BUY else -terms.trail
         prices += [(211, decimal(offset, 0 if in_points else px.decimals)), (836, int(in_points))]
     shown = {
-        tag: value if term.unit is Unit.CHOICE else term.shown(value, px, qty)
+        tag: value if term.unit is TermUnit.CHOICE else term.shown(value, px, qty)
         for tag, term in REPORTED_TERMS.items()
         if (value := getattr(terms, term.name))
     }
@@ -423,54 +423,66 @@ _NOT_WRITTEN = (
 @lru_cache(maxsize=1024)
 def _native_writer(exec_type: int, flags: int, is_fix44: bool) -> Writer | None:  # noqa: FBT001 - a cache key
     """What `Reporter.report` writes, as a table. Its arguments are the symbol and the parties."""
-    tail: list[Step] = []
+    tail: list[TemplateField] = []
     if exec_type == api.EXEC_TYPE_NEW:
-        head = [Step("17={}|150=0|", Kind.NUMBER, "exec_id")]
+        head = [TemplateField("17={}|150=0|", TemplateFieldKind.NUMBER, "exec_id")]
     elif exec_type == api.EXEC_TYPE_REPLACED:
         head = [
-            Step("17={}|150=5|", Kind.NUMBER, "exec_id"),
-            Step("41={}|", Kind.TEXT, "orig_cl_ord_id", ""),
+            TemplateField("17={}|150=5|", TemplateFieldKind.NUMBER, "exec_id"),
+            TemplateField("41={}|", TemplateFieldKind.TEXT, "orig_cl_ord_id", ""),
         ]
     elif exec_type == api.EXEC_TYPE_CANCELED:
         head = [
-            Step("17={}|150=4|", Kind.NUMBER, "exec_id"),
-            Step("{}", Kind.CODE, "cancel_reason", _CANCEL_CAUSES[0], _CANCEL_CAUSES),
-            Step("41={}|", Kind.TEXT, "orig_cl_ord_id", ""),
+            TemplateField("17={}|150=4|", TemplateFieldKind.NUMBER, "exec_id"),
+            TemplateField(
+                "{}", TemplateFieldKind.CODE, "cancel_reason", _CANCEL_CAUSES[0], _CANCEL_CAUSES
+            ),
+            TemplateField("41={}|", TemplateFieldKind.TEXT, "orig_cl_ord_id", ""),
         ]
     elif exec_type == api.EXEC_TYPE_TRADE:
         head = [
-            Step("17=T{}", Kind.NUMBER, "trade_id"),
-            Step("{}|150=F|", Kind.CODE, "side", None, {api.SIDE_BUY: "B", api.SIDE_SELL: "S"}),
+            TemplateField("17=T{}", TemplateFieldKind.NUMBER, "trade_id"),
+            TemplateField(
+                "{}|150=F|",
+                TemplateFieldKind.CODE,
+                "side",
+                None,
+                {api.SIDE_BUY: "B", api.SIDE_SELL: "S"},
+            ),
         ]
         makers: dict[int, str] = {x: str(x) for x in (api.LIQUIDITY_MAKER, api.LIQUIDITY_TAKER)}
         tail = [
-            Step("32={}|", Kind.QUANTITY, "last_qty"),
-            Step("31={}|", Kind.PRICE, "last_px"),
-            Step("527={}|", Kind.NUMBER, "trade_id"),
-            Step("12={}|13=3|", Kind.TEXT, "commission", ""),
-            Step("479={}|", Kind.TEXT, "commission_currency", ""),
-            Step("851={}|", Kind.CODE, "liquidity", "" if is_fix44 else None, makers),
-            *([] if is_fix44 else [Step("880={}|", Kind.NUMBER, "trade_id")]),
+            TemplateField("32={}|", TemplateFieldKind.QUANTITY, "last_qty"),
+            TemplateField("31={}|", TemplateFieldKind.PRICE, "last_px"),
+            TemplateField("527={}|", TemplateFieldKind.NUMBER, "trade_id"),
+            TemplateField("12={}|13=3|", TemplateFieldKind.TEXT, "commission", ""),
+            TemplateField("479={}|", TemplateFieldKind.TEXT, "commission_currency", ""),
+            TemplateField(
+                "851={}|", TemplateFieldKind.CODE, "liquidity", "" if is_fix44 else None, makers
+            ),
+            *([] if is_fix44 else [TemplateField("880={}|", TemplateFieldKind.NUMBER, "trade_id")]),
         ]
     else:
         return None
     short_sale = code_of(SHORT_SALES, flags)
     order = [
-        Step("37={}|", Kind.NUMBER, "order_id"),
-        Step("11={}|", Kind.TEXT, "cl_ord_id"),
-        Step("39={}|", Kind.CODE, "ord_status", None, ORD_STATUS),
-        Step("1={}|", Kind.TEXT, "account"),
-        Step("55={}|", Kind.ARGUMENT, 0),
-        Step(f"54={short_sale}|") if short_sale else Step("54={}|", Kind.NUMBER, "side"),
-        Step("38={}|", Kind.QUANTITY, "order_qty", "38=0|"),
-        Step("40={}|", Kind.CODE, "ord_type", None, _ORD_TYPE),
-        Step("59={}|", Kind.CODE, "time_in_force", "59=0|", _TIME_IN_FORCE),
-        Step("151={}|", Kind.QUANTITY, "leaves_qty", "151=0|"),
-        Step("14={}|", Kind.QUANTITY, "cum_qty", "14=0|"),
-        Step("6={}|", Kind.PRICE, "avg_px", "6=0|"),
-        Step("60={}|", Kind.TIME, "transact_time"),
-        Step("{}", Kind.ARGUMENT, 1),
-        Step("44={}|", Kind.PRICE, "price", ""),
-        Step(_instructions(ExecutionReport(flags=flags), _NO_TERMS, PriceScale(), 0)),
+        TemplateField("37={}|", TemplateFieldKind.NUMBER, "order_id"),
+        TemplateField("11={}|", TemplateFieldKind.TEXT, "cl_ord_id"),
+        TemplateField("39={}|", TemplateFieldKind.CODE, "ord_status", None, ORD_STATUS),
+        TemplateField("1={}|", TemplateFieldKind.TEXT, "account"),
+        TemplateField("55={}|", TemplateFieldKind.ARGUMENT, 0),
+        TemplateField(f"54={short_sale}|")
+        if short_sale
+        else TemplateField("54={}|", TemplateFieldKind.NUMBER, "side"),
+        TemplateField("38={}|", TemplateFieldKind.QUANTITY, "order_qty", "38=0|"),
+        TemplateField("40={}|", TemplateFieldKind.CODE, "ord_type", None, _ORD_TYPE),
+        TemplateField("59={}|", TemplateFieldKind.CODE, "time_in_force", "59=0|", _TIME_IN_FORCE),
+        TemplateField("151={}|", TemplateFieldKind.QUANTITY, "leaves_qty", "151=0|"),
+        TemplateField("14={}|", TemplateFieldKind.QUANTITY, "cum_qty", "14=0|"),
+        TemplateField("6={}|", TemplateFieldKind.PRICE, "avg_px", "6=0|"),
+        TemplateField("60={}|", TemplateFieldKind.TIME, "transact_time"),
+        TemplateField("{}", TemplateFieldKind.ARGUMENT, 1),
+        TemplateField("44={}|", TemplateFieldKind.PRICE, "price", ""),
+        TemplateField(_instructions(ExecutionReport(flags=flags), _NO_TERMS, PriceScale(), 0)),
     ]
     return writer([*head, *order, *tail], _NUMBERS, _NOT_WRITTEN, PlainReport)

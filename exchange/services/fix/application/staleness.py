@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from exchange.protocols.fix.codec import Message, timestamp_ns
+from exchange.protocols.fix.codec import FixMessage, timestamp_ns
 from exchange.services.fix.application.values import STALE, RefusalError
 from exchange.services.fix.config import Config
 
 
-def age_of(message: Message, config: Config) -> float:
+def age_of(message: FixMessage, config: Config) -> float:
     """Seconds from OrigSendingTime (122) or TransactTime (60) to SendingTime (52)."""
     tags = [122] if message.get(43) == "Y" else []
     if config.check_transact_time or message.get(97) == "Y":
@@ -19,7 +19,7 @@ def age_of(message: Message, config: Config) -> float:
     return max(sent_ns - first_ns, 0) / 1e9
 
 
-def check_age(message: Message, config: Config) -> None:
+def check_age(message: FixMessage, config: Config) -> None:
     """Raise RefusalError if a request was stale when it was sent."""
     if (age_s := age_of(message, config)) > config.order_age_max_s:
         text = (

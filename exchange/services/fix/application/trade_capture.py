@@ -14,7 +14,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.orders.forced import forced_cause
 from exchange.model.store.shards import id_base, shard_number
 from exchange.model.units import TIMESTAMP_MAX_NS
-from exchange.protocols.fix.codec import Field, Message, timestamp_ns
+from exchange.protocols.fix.codec import Field, FixMessage, timestamp_ns
 from exchange.protocols.fix.tags import Tag
 from exchange.services.fix.application.commands import end_of_day_ns
 from exchange.services.fix.application.naming import identity
@@ -52,7 +52,7 @@ class TradeCapture(Desk):
 
     permissions = dict.fromkeys(("AD",), Permission.MEMBER_READ)
 
-    async def handle(self, message: Message) -> None:
+    async def handle(self, message: FixMessage) -> None:
         """Start or end a request."""
         if message.get(263) == "2":
             self.peer.unsubscribe(message, message[568])
@@ -66,17 +66,19 @@ class TradeCapture(Desk):
         period = _period(message, self.peer.listings.zone(instrument))
         self.peer.subscribe(self, message, message[568], lambda: self._serve(message, period))
 
-    def refuse(self, message: Message, error: RefusalError) -> None:
+    def refuse(self, message: FixMessage, error: RefusalError) -> None:
         """Answer with a rejecting TradeCaptureReportRequestAck."""
         result = 1 if error.reason == api.REJECT_REASON_UNKNOWN_SYMBOL else 99
         self._acknowledge(message, _REJECTED, (58, error), result=result)
 
-    def _acknowledge(self, request: Message, status: int, *extra: Field, result: int = 0) -> None:
+    def _acknowledge(
+        self, request: FixMessage, status: int, *extra: Field, result: int = 0
+    ) -> None:
         echoed = ((tag, request.get(tag)) for tag in (568, 569, 263))
         symbol = request.get(55, "[N/A]")
         self.peer.send("AQ", *echoed, (749, result), (750, status), (55, symbol), *extra)
 
-    async def _serve(self, request: Message, period: range) -> None:
+    async def _serve(self, request: FixMessage, period: range) -> None:
         is_snapshot = request.get(263) != "1"
         query = ListFillsRequest(
             symbol=request.get(55),
@@ -116,7 +118,7 @@ class TradeCapture(Desk):
                     tasks.create_task(self._follow(request, shard, start, period, wanted))
 
     async def _follow(
-        self, request: Message, shard: Shard, start: int, period: range, wanted: dict[str, str]
+        self, request: FixMessage, shard: Shard, start: int, period: range, wanted: dict[str, str]
     ) -> None:
         async with aclosing(self.peer.clients[shard.number].execution_pages(start)) as pages:
             async for page in pages:
@@ -133,7 +135,7 @@ class TradeCapture(Desk):
 
     def _report(
         self,
-        request: Message,
+        request: FixMessage,
         report: ExecutionReport,
         instrument: Instrument,
         *,
@@ -180,7 +182,7 @@ def _matches(report: ExecutionReport, period: range, wanted: dict[str, str]) -> 
     )
 
 
-def _period(request: Message, zone: tzinfo) -> range:
+def _period(request: FixMessage, zone: tzinfo) -> range:
     """The nanoseconds that NoDates (580) asks for. Without it, from the market's midnight on."""
     start: int | None
     end: int | None

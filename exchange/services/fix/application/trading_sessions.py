@@ -5,7 +5,7 @@ from __future__ import annotations
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.model.market.instrument import Instrument
-from exchange.protocols.fix.codec import Message
+from exchange.protocols.fix.codec import FixMessage
 from exchange.protocols.fix.tags import named
 from exchange.protocols.gateway_link.commands import PlainOrder
 from exchange.protocols.gateway_link.conversions import order_message
@@ -15,7 +15,7 @@ from exchange.services.fix.application.values import RefusalError
 from exchange.services.fix.field_tables import AFTER_HOURS, SESSION_TAG
 
 
-def new_order(peer: Peer, message: Message, instrument: Instrument) -> PlainOrder | pb.NewOrder:
+def new_order(peer: Peer, message: FixMessage, instrument: Instrument) -> PlainOrder | pb.NewOrder:
     """`commands.new_order`, with the order's sessions. Raises RefusalError."""
     order = commands.new_order(message, instrument, peer.listings)
     if SESSION_TAG in message and AFTER_HOURS in _sessions(peer, message):
@@ -24,7 +24,7 @@ def new_order(peer: Peer, message: Message, instrument: Instrument) -> PlainOrde
     return order
 
 
-def check_kept(peer: Peer, replace: Message, terms: api.OrderTerms) -> None:
+def check_kept(peer: Peer, replace: FixMessage, terms: api.OrderTerms) -> None:
     """Raise RefusalError if a replace names other sessions than its order has."""
     sessions = _sessions(peer, replace)
     opted_in = bool(terms.more_flags & api.ORDER_FLAG_EXTENDED_HOURS)
@@ -33,5 +33,5 @@ def check_kept(peer: Peer, replace: Message, terms: api.OrderTerms) -> None:
         raise RefusalError(text)
 
 
-def _sessions(peer: Peer, message: Message) -> list[str]:
+def _sessions(peer: Peer, message: FixMessage) -> list[str]:
     return peer.policy.trading_sessions(message, peer.ctx.home.directory.rules_version)

@@ -20,20 +20,20 @@ from exchange.errors import ClientFault
 from exchange.ledger.claims import margin_pools
 from exchange.model.money.payments import WITHDRAWAL
 from exchange.model.store.namespaces import INBOX, MARKS, MOVES, OUTBOX, RECEIVED
-from exchange.model.store.shard_moves import RUNNING, Move
+from exchange.model.store.shard_moves import RUNNING, SymbolMove
 from exchange.model.units import DAY_NS
-from exchange.services.funding.accounts import refused, venue_accounts
-from exchange.services.funding.books import Books
+from exchange.services.funding.account_checks import refused, venue_accounts
 from exchange.services.funding.liabilities.sum_tree import (
     FORMAT,
     NODE_BYTES,
-    Statement,
-    Total,
+    AssetLiability,
+    LiabilitiesStatement,
     leaf,
     levels,
     total_of,
 )
 from exchange.services.funding.payment import OPEN
+from exchange.services.funding.payment_books import PaymentBooks
 from exchange.services.funding.schema import KEYS, LEAVES, NODES, PAYMENTS, STATEMENTS
 from exchange.services.runtime.lookups import account_names, timestamp
 
@@ -53,10 +53,10 @@ class _BalancePart(NamedTuple):
     units: int
 
 
-class Publisher:
+class LiabilitiesPublisher:
     """Signs and stores proofs of liabilities, and gives each account its proof of inclusion."""
 
-    def __init__(self, books: Books) -> None:
+    def __init__(self, books: PaymentBooks) -> None:
         self._books = books
         self._ctx = books.ctx
         self._store = books.store
@@ -91,7 +91,7 @@ class Publisher:
             row = _statement_row(number, db)
             if row is None:
                 raise ClientFault("NOT_FOUND", "no proof of liabilities has been published yet")
-            statement = msgspec.json.decode(row.statement, type=Statement)
+            statement = msgspec.json.decode(row.statement, type=LiabilitiesStatement)
             leaves = LEAVES.select().filter_by(statement=row.number)
             if statement.assets and not db.execute(leaves.limit(1)).first():
                 raise refused(f"the balances of statement {row.number} are no longer kept")
@@ -155,7 +155,7 @@ class Publisher:
         await self._ctx.sync()
         shard_records = [shard.directory.records for shard in self._ctx.shards]
         home_records = shard_records[0]
-        symbol_moves = home_records.values(MOVES, Move)
+        symbol_moves = home_records.values(MOVES, SymbolMove)
         is_sending_funds = any(records.count(OUTBOX) for records in shard_records)
         if is_sending_funds or any(move.state == RUNNING for move in symbol_moves):
             return None
@@ -176,7 +176,9 @@ class Publisher:
             if owed:
                 totals[asset] = _save_tree(db, number, asset, owed)
         moment = f"{timestamp(now_ns).ToDatetime():%Y-%m-%dT%H:%M:%SZ}"
-        statement = Statement(FORMAT, number, moment, self._ctx.cluster_id, last_events, totals)
+        statement = LiabilitiesStatement(
+            FORMAT, number, moment, self._ctx.cluster_id, last_events, totals
+        )
         text = msgspec.json.encode(statement)
         seed = db.scalar(sa.select(KEYS.c.seed))
         key = Ed25519PrivateKey.from_private_bytes(seed) if seed else Ed25519PrivateKey.generate()
@@ -210,7 +212,7 @@ def _add_cash(balances: Balances, engine: Engine) -> None:
         balances[pool.currency][owners[pool.account_id]] += pool.claim
 
 
-def _save_tree(db: sa.Connection, number: int, asset: str, owed: Counter[str]) -> Total:
+def _save_tree(db: sa.Connection, number: int, asset: str, owed: Counter[str]) -> AssetLiability:
     """Build and store the sum tree of one asset.
 
     Each balance is split at random and shuffled, so that no sibling in a proof shows a whole one.

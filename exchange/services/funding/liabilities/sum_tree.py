@@ -23,14 +23,14 @@ NODE_BYTES = 64
 FORMAT = "lockstep-liabilities-1"
 
 
-class Total(msgspec.Struct, frozen=True):
+class AssetLiability(msgspec.Struct, frozen=True):
     """One asset's line in a proof of liabilities: the total owed, and its sum tree's root hash."""
 
     total: str
     root: str
 
 
-class Statement(msgspec.Struct, frozen=True):
+class LiabilitiesStatement(msgspec.Struct, frozen=True):
     """The document that the venue signs for a proof of liabilities, with each asset's total.
 
     Attributes:
@@ -42,7 +42,7 @@ class Statement(msgspec.Struct, frozen=True):
     time: str
     cluster: str
     events: list[str]
-    assets: dict[str, Total]
+    assets: dict[str, AssetLiability]
 
 
 def leaf(salt: str, owner: str, asset: str, units: int) -> bytes:
@@ -66,12 +66,14 @@ def levels(nodes: list[bytes]) -> Iterator[list[bytes]]:
     yield nodes
 
 
-def total_of(root: bytes) -> Total:
+def total_of(root: bytes) -> AssetLiability:
     """A root as a statement shows it."""
-    return Total(cash_text(int.from_bytes(root[HALF:])), root[:HALF].hex())
+    return AssetLiability(cash_text(int.from_bytes(root[HALF:])), root[:HALF].hex())
 
 
-def verify(proof: GetLiabilityProofResponse, public_key: str) -> tuple[Statement, Counter[str]]:
+def verify(
+    proof: GetLiabilityProofResponse, public_key: str
+) -> tuple[LiabilitiesStatement, Counter[str]]:
     """Check an account's proof. Raises ValueError if it is invalid.
 
     Returns the statement, and the account's cash units that it provably counts, by asset.
@@ -81,7 +83,7 @@ def verify(proof: GetLiabilityProofResponse, public_key: str) -> tuple[Statement
     try:
         key = Ed25519PublicKey.from_public_bytes(bytes.fromhex(public_key))
         key.verify(bytes.fromhex(proof.signed.signature), text)
-        statement = msgspec.json.decode(text, type=Statement)
+        statement = msgspec.json.decode(text, type=LiabilitiesStatement)
         if len({part.salt for part in proof.leaves}) < len(proof.leaves):
             raise ValueError("a leaf is given twice")
         for part in proof.leaves:

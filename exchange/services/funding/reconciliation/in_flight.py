@@ -11,8 +11,7 @@ from exchange.api.v1.accounting_service_pb2 import ListJournalLinesRequest
 from exchange.errors import invalid
 from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
 from exchange.rpc.translate.money import cash_amount
-from exchange.services.funding.books import Books
-from exchange.services.funding.custody import Custodian, CustodyUnavailable
+from exchange.services.funding.custodian_clients import Custodian, CustodyUnavailable
 from exchange.services.funding.payment import (
     BOOKED_LATE,
     COMPLETED,
@@ -23,7 +22,8 @@ from exchange.services.funding.payment import (
     UNKNOWN,
     Payment,
 )
-from exchange.services.funding.reconciliation.verdict import Flight
+from exchange.services.funding.payment_books import PaymentBooks
+from exchange.services.funding.reconciliation.verdict import InFlightPayment
 from exchange.services.funding.schema import PAYMENTS
 
 CUSTODY = "custody:"
@@ -37,8 +37,8 @@ PAGE_LINES = 10_000
 
 
 async def flights_now(
-    books: Books, name: str, asset: str, since_ns: int, custodian: Custodian | None
-) -> list[Flight]:
+    books: PaymentBooks, name: str, asset: str, since_ns: int, custodian: Custodian | None
+) -> list[InFlightPayment]:
     """The open payments at custodian `name`, and those that changed while the balances were read.
 
     If `custodian` is given, it is asked about the withdrawals. One that it has still not paid
@@ -54,20 +54,20 @@ async def flights_now(
         elif payment.updated_ns >= since_ns and (payment.custody or is_taken_back):
             # Either balance may have counted it first, so it is listed with both signs.
             amount = payment.custody or payment.amount
-            flights += [Flight(payment.id, amount), Flight(payment.id, -amount)]
+            flights += [InFlightPayment(payment.id, amount), InFlightPayment(payment.id, -amount)]
         elif payment.kind == DEPOSIT and not payment.custody:
-            flights.append(Flight(payment.id, payment.amount))
+            flights.append(InFlightPayment(payment.id, payment.amount))
     if custodian:
         asked = handed_over[:ASKED_MAX]
         not_asked = handed_over[ASKED_MAX:]
         answers = await asyncio.gather(*(_may_be_paid(custodian, payment) for payment in asked))
         handed_over = [*compress(asked, answers), *not_asked]
-    return flights + [Flight(payment.id, -payment.net) for payment in handed_over]
+    return flights + [InFlightPayment(payment.id, -payment.net) for payment in handed_over]
 
 
 async def flights_on(
-    books: Books, name: str, asset: str, date: str, now: list[Flight]
-) -> list[Flight]:
+    books: PaymentBooks, name: str, asset: str, date: str, now: list[InFlightPayment]
+) -> list[InFlightPayment]:
     """The payments that were in flight at the end of a business date.
 
     These are the ones in flight `now` and those that the ledger booked after that date, without
@@ -85,17 +85,19 @@ async def flights_on(
     # A lost payout was paid before staff booked it, so its journal line does not date it.
     lost_payouts = await books.where(asset=asset, note=BOOKED_LATE)
     requested_later -= {payment.id for payment in lost_payouts}
-    later_flights = [Flight(reference, amount) for reference, amount in booked_later.items()]
+    later_flights = [
+        InFlightPayment(reference, amount) for reference, amount in booked_later.items()
+    ]
     distinct = dict.fromkeys([*now, *later_flights])
     return [flight for flight in distinct if flight.amount and flight.id not in requested_later]
 
 
 async def entries_between(
-    books: Books, name: str, asset: str, first: str, last: str
-) -> list[Flight]:
+    books: PaymentBooks, name: str, asset: str, first: str, last: str
+) -> list[InFlightPayment]:
     """The ledger's entries for a custodian from the date `first` through the date `last`."""
     return [
-        Flight(line.reference, _net_debit(line))
+        InFlightPayment(line.reference, _net_debit(line))
         for line in await _journal_since(books, asset, first)
         if line.name == CUSTODY + name and line.date <= last
     ]
@@ -105,7 +107,7 @@ def _net_debit(line: Any) -> int:
     return cash_amount(line.debit, "debit") - cash_amount(line.credit, "credit")
 
 
-async def _journal_since(books: Books, asset: str, date: str) -> list[Any]:
+async def _journal_since(books: PaymentBooks, asset: str, date: str) -> list[Any]:
     request = ListJournalLinesRequest(asset=asset, start_date=date, page_size=PAGE_LINES)
     lines = await books.ctx.client.rows(request, limit=LINES_MAX + 1)
     if len(lines) > LINES_MAX:

@@ -12,21 +12,21 @@ from dataclasses import dataclass, field
 from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
 from exchange.rpc.translate.money import cash_text
 from exchange.services.funding.payment import APPROVED, CANCELED, REJECTED, REVIEW, Payment
+from exchange.services.funding.reconciliation.payment_lookup import BankTransaction
 from exchange.services.funding.reconciliation.statement_lines import quoted_id
-from exchange.services.funding.reconciliation.transactions import Transaction
 from exchange.services.funding.reconciliation.verdict import (
     EXPLAINED,
     MATCHED,
     SHORTFALL,
     UNCLEAR,
-    Flight,
-    Verdict,
-    judge,
+    InFlightPayment,
+    ReconciliationVerdict,
+    judge_difference,
 )
 
 
 @dataclass
-class Matches:
+class StatementMatches:
     """The result of matching a bank statement's transactions with the venue's payments.
 
     Attributes:
@@ -37,34 +37,38 @@ class Matches:
         lost: the ids of withdrawals that it has paid, and that the venue lacks or has refunded.
     """
 
-    counted: list[Flight] = field(default_factory=list)
-    undecided: list[Flight] = field(default_factory=list)
-    unmatched: list[tuple[Transaction, str]] = field(default_factory=list)
+    counted: list[InFlightPayment] = field(default_factory=list)
+    undecided: list[InFlightPayment] = field(default_factory=list)
+    unmatched: list[tuple[BankTransaction, str]] = field(default_factory=list)
     unclaimed: list[Payment] = field(default_factory=list)
     lost: list[str] = field(default_factory=list)
 
-    def verdict(self, difference: int, *, rounding: int = 0, fees: int = 0) -> Verdict:
+    def verdict(
+        self, difference: int, *, rounding: int = 0, fees: int = 0
+    ) -> ReconciliationVerdict:
         """Judge the difference that the matched transactions leave.
 
         An unmatched debit never passes, because an unknown credit can hide it in the balance.
         """
         remainder = difference - sum(flight.amount for flight in self.counted)
-        verdict = judge(remainder, self.undecided, is_live=False, rounding=rounding, fees=fees)
+        verdict = judge_difference(
+            remainder, self.undecided, is_live=False, rounding=rounding, fees=fees
+        )
         result = verdict.result
         has_unmatched_debit = any(transaction.amount < 0 for transaction, _ in self.unmatched)
         if result != SHORTFALL and has_unmatched_debit:
             result = UNCLEAR
         elif result == MATCHED and self.counted:
             result = EXPLAINED
-        return Verdict(result, [*self.counted, *verdict.flights], verdict.unexplained)
+        return ReconciliationVerdict(result, [*self.counted, *verdict.flights], verdict.unexplained)
 
 
-def match(
-    transactions: Sequence[Transaction],
-    flights: Sequence[Flight],
-    booked: Sequence[Flight],
+def match_transactions(
+    transactions: Sequence[BankTransaction],
+    flights: Sequence[InFlightPayment],
+    booked: Sequence[InFlightPayment],
     fees_id: str = "",
-) -> Matches:
+) -> StatementMatches:
     """Match each transaction with the payment that it names, or else by its amount.
 
     Args:
@@ -74,12 +78,12 @@ def match(
         booked: the ledger's entries for the custodian in the statement's period.
         fees_id: the id under which the network fees are booked, in sums.
     """
-    matches = Matches()
+    matches = StatementMatches()
     all_flights = set(flights)
     matches.undecided = [
         flight
         for flight in flights
-        if flight.id == fees_id or Flight(flight.id, -flight.amount) in all_flights
+        if flight.id == fees_id or InFlightPayment(flight.id, -flight.amount) in all_flights
     ]
     decidable = all_flights - set(matches.undecided)
     listed_ids = set()
@@ -90,7 +94,7 @@ def match(
         if payment is None or transaction.amount != _statement_amount(payment):
             to_match_by_amount.append(transaction)
             continue
-        flight = Flight(payment.id, transaction.amount)
+        flight = InFlightPayment(payment.id, transaction.amount)
         is_unclaimed = payment.kind == WITHDRAWAL and payment.state in {REVIEW, APPROVED}
         if is_unclaimed:
             matches.unclaimed.append(payment)
@@ -114,12 +118,12 @@ def _statement_amount(payment: Payment) -> int:
     return payment.amount if payment.kind == DEPOSIT else -payment.net
 
 
-def _statement_row(unmatched: tuple[Transaction, str]) -> int:
+def _statement_row(unmatched: tuple[BankTransaction, str]) -> int:
     transaction, _ = unmatched
     return transaction.row
 
 
-def _lost_payout_ids(transactions: Sequence[Transaction]) -> list[str]:
+def _lost_payout_ids(transactions: Sequence[BankTransaction]) -> list[str]:
     """The ids of the paid withdrawals that the venue lacks or has refunded.
 
     A payout that came back is not lost, even if the bank has charged for the return.
@@ -135,7 +139,7 @@ def _lost_payout_ids(transactions: Sequence[Transaction]) -> list[str]:
     return sorted(lost_ids - returned_ids)
 
 
-def _without_returns(transactions: Sequence[Transaction]) -> Iterator[Transaction]:
+def _without_returns(transactions: Sequence[BankTransaction]) -> Iterator[BankTransaction]:
     """Leave out each pair of a payment and its return, unless the books still have it as paid."""
     listed = Counter(
         (transaction.payment.id, transaction.amount)
@@ -154,14 +158,17 @@ def _without_returns(transactions: Sequence[Transaction]) -> Iterator[Transactio
 
 
 def _match_by_amount(
-    matches: Matches, transactions: list[Transaction], flights: list[Flight], entries: list[Flight]
+    matches: StatementMatches,
+    transactions: list[BankTransaction],
+    flights: list[InFlightPayment],
+    entries: list[InFlightPayment],
 ) -> None:
     """Match each transaction with one ledger entry or payment in flight of the same amount.
 
     An amount alone never shows a withdrawal as paid.
     """
     entries_left = Counter(entry.amount for entry in entries)
-    flights_by_amount = defaultdict[int, list[Flight]](list)
+    flights_by_amount = defaultdict[int, list[InFlightPayment]](list)
     for flight in flights:
         is_withdrawal = quoted_id(flight.id).startswith("W")
         if not is_withdrawal:
@@ -176,7 +183,7 @@ def _match_by_amount(
             matches.unmatched.append((transaction, _unmatched_reason(transaction)))
 
 
-def _unmatched_reason(transaction: Transaction) -> str:
+def _unmatched_reason(transaction: BankTransaction) -> str:
     if payment := transaction.payment:
         return f"{payment.id} is for {cash_text(_statement_amount(payment))}"
     if transaction.payment_id:

@@ -36,23 +36,30 @@ from exchange.model.units import DAY_NS
 from exchange.model.venue.findings import some_of
 from exchange.rpc.translate.money import cash_amount, cash_text
 from exchange.schedule.moments import field_date
-from exchange.services.funding.accounts import refused
-from exchange.services.funding.books import RETRY_S, Books
+from exchange.services.funding.account_checks import refused
+from exchange.services.funding.asset_terms import ASSETS_MAX, PaymentTerms, checked_line, terms_of
 from exchange.services.funding.config import MANUAL, SANDBOX
-from exchange.services.funding.custody import Custodian, CustodyUnavailable
-from exchange.services.funding.fork_pause import ForkPause
-from exchange.services.funding.lost_payouts import LostPayouts
+from exchange.services.funding.custodian_clients import Custodian, CustodyUnavailable
+from exchange.services.funding.lost_payouts import LostPayoutDetector
+from exchange.services.funding.pause_after_restore import PauseAfterRestore
 from exchange.services.funding.payment import APPROVED, REVIEW, UNKNOWN
+from exchange.services.funding.payment_books import RETRY_S, PaymentBooks
+from exchange.services.funding.payout_stops import (
+    LIVE,
+    STATEMENT,
+    shortfall,
+    start_target,
+)
 from exchange.services.funding.reconciliation.in_flight import (
     CUSTODY,
     entries_between,
     flights_now,
     flights_on,
 )
-from exchange.services.funding.reconciliation.matching import Matches, match
+from exchange.services.funding.reconciliation.matching import StatementMatches, match_transactions
+from exchange.services.funding.reconciliation.payment_lookup import identify_payments
 from exchange.services.funding.reconciliation.statement_lines import size_problem
-from exchange.services.funding.reconciliation.transactions import identify
-from exchange.services.funding.reconciliation.unconfirmed import Unconfirmed
+from exchange.services.funding.reconciliation.unconfirmed_balances import UnconfirmedBalances
 from exchange.services.funding.reconciliation.verdict import (
     EXPLAINED,
     MATCHED,
@@ -60,19 +67,12 @@ from exchange.services.funding.reconciliation.verdict import (
     SURPLUS,
     UNAVAILABLE,
     UNCLEAR,
-    Flight,
-    judge,
+    InFlightPayment,
+    judge_difference,
     rounding_of,
 )
 from exchange.services.funding.schema import PAYMENTS, RECONCILIATIONS
-from exchange.services.funding.solvency import Solvency
-from exchange.services.funding.stops import (
-    LIVE,
-    STATEMENT,
-    shortfall,
-    start_target,
-)
-from exchange.services.funding.terms import ASSETS_MAX, Terms, line, terms_of
+from exchange.services.funding.solvency import SolvencyCheck
 from exchange.services.runtime.lookups import timestamp
 
 LEDGER_S = 20.0
@@ -99,7 +99,7 @@ class _RunOptions(NamedTuple):
     today: str = ""
 
 
-class Reconciler:
+class CustodyReconciler:
     """Compares each custodian's balance with the general ledger, and records any shortfall.
 
     The balance comes from the custodian's answer, in `ask`, or from a statement, in `check`. Only
@@ -108,14 +108,14 @@ class Reconciler:
 
     def __init__(
         self,
-        books: Books,
+        books: PaymentBooks,
         custodians: dict[str, Custodian],
-        unconfirmed: Unconfirmed,
-        solvency: Solvency | None = None,
-        lost: LostPayouts | None = None,
+        unconfirmed: UnconfirmedBalances,
+        solvency: SolvencyCheck | None = None,
+        lost: LostPayoutDetector | None = None,
     ) -> None:
-        self._solvency = solvency or Solvency(books)
-        self._lost_payouts = lost or LostPayouts(books, ForkPause(books))
+        self._solvency = solvency or SolvencyCheck(books)
+        self._lost_payouts = lost or LostPayoutDetector(books, PauseAfterRestore(books))
         self._books = books
         self._ctx = books.ctx
         self._unconfirmed = unconfirmed
@@ -184,7 +184,7 @@ class Reconciler:
             )
         if problem := size_problem(sum(len(stated.transactions) for stated in statement)):
             raise invalid("statement", problem)
-        compared: list[tuple[pb.Reconciliation, Matches]] = []
+        compared: list[tuple[pb.Reconciliation, StatementMatches]] = []
         networks = await self._networks()
         results: dict[str, pb.Reconciliation] = {}
         async with self._run_lock:
@@ -266,7 +266,7 @@ class Reconciler:
         for payment in await self._books.where(column.number.in_(newest)):
             networks[payment.asset, ledger_name(payment.custodian)] = payment.network
         for asset, _ in records.items(ASSETS):
-            if terms := records.decoded_or(ASSETS, asset, Terms, None):
+            if terms := records.decoded_or(ASSETS, asset, PaymentTerms, None):
                 networks[terms.asset, ledger_name(terms.custodian)] = terms.network
         return networks
 
@@ -351,7 +351,7 @@ class Reconciler:
             name = ledger_name(name)
         custodian = one_of(name, valid_names, "custodian")
         date = field_date(stated.date, "date").isoformat() if stated.date else ""
-        balance = cash_amount(line(stated.balance, "balance", required=True), "balance")
+        balance = cash_amount(checked_line(stated.balance, "balance", required=True), "balance")
         return pb.Reconciliation(
             asset=terms.asset,
             custodian=custodian,
@@ -477,7 +477,7 @@ class Reconciler:
         since_ns: int,
         transactions: Sequence[pb.StatedTransaction] | None = None,
         today: str = "",
-    ) -> Matches:
+    ) -> StatementMatches:
         """Compare `row.held` with the ledger, and fill in the result.
 
         Returns how the statement's `transactions` match, which is empty if there is no list.
@@ -501,8 +501,10 @@ class Reconciler:
         fees = -sum(flight.amount for flight in flights if flight.id == fees_id)
         rounding = 0 if is_live else rounding_of(custodian_balance)
         if transactions is None:
-            matches = Matches()
-            verdict = judge(difference, flights, is_live=is_live, rounding=rounding, fees=fees)
+            matches = StatementMatches()
+            verdict = judge_difference(
+                difference, flights, is_live=is_live, rounding=rounding, fees=fees
+            )
         else:
             matches = await self._match_statement(row, transactions, flights, row.date or today)
             verdict = matches.verdict(difference, rounding=rounding, fees=fees)
@@ -520,17 +522,17 @@ class Reconciler:
         self,
         row: pb.Reconciliation,
         stated: Sequence[pb.StatedTransaction],
-        flights: list[Flight],
+        flights: list[InFlightPayment],
         last_date: str,
-    ) -> Matches:
+    ) -> StatementMatches:
         """Match a statement's transactions, and add the unmatched ones to `row`."""
-        transactions = await identify(self._books, row, stated)
+        transactions = await identify_payments(self._books, row, stated)
         dates = [transaction.date for transaction in transactions if transaction.date]
         first_date = min([last_date, *dates])
         entries = await entries_between(
             self._books, row.custodian, row.asset, first_date, last_date
         )
-        matches = match(transactions, flights, entries, _fees_id(row))
+        matches = match_transactions(transactions, flights, entries, _fees_id(row))
         row.unmatched_count = len(matches.unmatched)
         for transaction, reason in matches.unmatched[:SHOWN_MAX]:
             row.unmatched.add(
@@ -538,7 +540,9 @@ class Reconciler:
             )
         return matches
 
-    async def _flag_paid_withdrawals(self, row: pb.Reconciliation, matches: Matches) -> None:
+    async def _flag_paid_withdrawals(
+        self, row: pb.Reconciliation, matches: StatementMatches
+    ) -> None:
         """Keep the withdrawals that a statement shows as paid from being paid again or refunded."""
         for unclaimed in matches.unclaimed:
             withdrawal = await self._books.get(unclaimed.id)
@@ -584,7 +588,7 @@ class Reconciler:
     async def _update_shortfall(
         self, row: pb.Reconciliation, run: _RunOptions, losses: int, equity: int
     ) -> None:
-        """Write or delete a result's shortfall record. Runs inside `Books.exclusively`."""
+        """Write or delete a result's shortfall record. Runs inside `PaymentBooks.exclusively`."""
         ctx = self._ctx
         key = _result_key(row)
         date = row.date or run.today

@@ -8,8 +8,8 @@ from typing import Any
 from exchange.api.v1.funding_service_pb2 import StatedBalance
 from exchange.errors import OperatorFault
 from exchange.files.text import decode, read_bytes
+from exchange.services.funding.reconciliation.balance_table import read_statement
 from exchange.services.funding.reconciliation.camt053 import read_camt053
-from exchange.services.funding.reconciliation.statement import read_statement
 from exchange.services.funding.reconciliation.statement_lines import size_problem
 from exchange.services.funding.reconciliation.transaction_table import read_transactions
 

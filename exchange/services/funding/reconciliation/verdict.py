@@ -19,7 +19,7 @@ SUMS_MAX = 8192
 SPREADSHEET_DIGITS = 15
 
 
-class Flight(NamedTuple):
+class InFlightPayment(NamedTuple):
     """A payment in flight during reconciliation, which the custodian or the ledger may still lack.
 
     Attributes:
@@ -30,7 +30,7 @@ class Flight(NamedTuple):
     amount: int
 
 
-class Verdict(NamedTuple):
+class ReconciliationVerdict(NamedTuple):
     """The result of comparing a custodian's balance with the ledger, such as matched or shortfall.
 
     Attributes:
@@ -39,7 +39,7 @@ class Verdict(NamedTuple):
     """
 
     result: str
-    flights: Sequence[Flight] = ()
+    flights: Sequence[InFlightPayment] = ()
     unexplained: int = 0
 
 
@@ -52,14 +52,14 @@ def rounding_of(stated: int) -> int:
     return int(10 ** len(excess_digits)) - 1
 
 
-def judge(
+def judge_difference(
     difference: int,
-    flights: Sequence[Flight],
+    flights: Sequence[InFlightPayment],
     *,
     is_live: bool = True,
     rounding: int = 0,
     fees: int = 0,
-) -> Verdict:
+) -> ReconciliationVerdict:
     """Classify a difference. It is a shortfall or surplus if no outcome of the flights explains it.
 
     Args:
@@ -70,18 +70,18 @@ def judge(
         fees: network fees that were booked later, of which any part may count.
     """
     if abs(difference) <= rounding:
-        return Verdict(MATCHED)
+        return ReconciliationVerdict(MATCHED)
     same_sign = [flight for flight in flights if flight.amount * difference > 0]
     remainder = difference - sum(flight.amount for flight in same_sign)
     if abs(remainder) <= rounding:
-        return Verdict(EXPLAINED, same_sign)
+        return ReconciliationVerdict(EXPLAINED, same_sign)
     result = SURPLUS if difference > 0 else SHORTFALL
     if remainder * difference > 0:  # Even all of them together are too small.
-        return Verdict(result, same_sign, remainder)
+        return ReconciliationVerdict(result, same_sign, remainder)
 
     # Search for a subset that adds up to the difference, starting with the flights of its sign.
-    unclear = Verdict(UNCLEAR, flights, difference)
-    subsets_by_sum: dict[int, tuple[Flight, ...]] = {0: ()}
+    unclear = ReconciliationVerdict(UNCLEAR, flights, difference)
+    subsets_by_sum: dict[int, tuple[InFlightPayment, ...]] = {0: ()}
     search_order = sorted(flights, key=lambda flight: flight.amount * difference < 0)
     for count, flight in enumerate(search_order):
         if count >= FLIGHTS_MAX or len(subsets_by_sum) >= SUMS_MAX:
@@ -92,7 +92,7 @@ def judge(
         subsets_by_sum = extended | subsets_by_sum
         for total, subset in subsets_by_sum.items():
             if abs(difference - total) <= rounding:
-                return Verdict(EXPLAINED, subset)
+                return ReconciliationVerdict(EXPLAINED, subset)
     if is_live or any(0 < total - difference < fees for total in subsets_by_sum):
         return unclear
-    return Verdict(result, (), difference)
+    return ReconciliationVerdict(result, (), difference)

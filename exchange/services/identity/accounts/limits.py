@@ -14,15 +14,15 @@ import msgspec
 from exchange.api.v1.risk_service_pb2 import AccountLimits
 from exchange.errors import invalid
 from exchange.model.store.namespaces import BROKER_LIMITS as NAMESPACE
-from exchange.rpc.access.kyc_status import find_account
-from exchange.rpc.access.sub_accounts import main_account
+from exchange.rpc.access.accounts.kyc_status import find_account
+from exchange.rpc.access.accounts.sub_accounts import main_account
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.services.runtime import Context
 
 FIELDS = ("max_order_notional", "credit_limit", "max_position_display")
 
 
-class Limit(msgspec.Struct, frozen=True):
+class BrokerLimit(msgspec.Struct, frozen=True):
     """One limit of an account, as the venue set it and as its broker tightened it.
 
     `broker` has two values while one replaces the other. "0" is no limit.
@@ -39,7 +39,7 @@ async def limits_of(ctx: Context[Any], member: str, account: str) -> AccountLimi
 
 
 def _venue_limit(ctx: Context[Any], key: str, limits: AccountLimits, field: str) -> int:
-    known = ctx.records.decoded(NAMESPACE, key, dict[str, Limit]) or {}
+    known = ctx.records.decoded(NAMESPACE, key, dict[str, BrokerLimit]) or {}
     now = cash_text(cash_bound(getattr(limits, field), field))
     is_brokers = field in known and now in known[field].broker
     return cash_bound(known[field].venue if is_brokers else now, field)
@@ -69,7 +69,7 @@ async def set_broker_limits(
         if amount and limits.max_position and field == "max_position_display":
             raise invalid(field, "the venue limits this account's positions; leave it empty")
         setattr(limits, field, new := cash_text(amount or own))
-        during[field], after[field] = Limit(venue, [now, new]), Limit(venue, [new])
+        during[field], after[field] = BrokerLimit(venue, [now, new]), BrokerLimit(venue, [new])
     if any(len(set(one.broker)) > 1 for one in during.values()):
         await ctx.put_record(NAMESPACE, key, msgspec.json.encode(during))
         await ctx.client.set_account_limits(member, account, limits)

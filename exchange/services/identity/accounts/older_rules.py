@@ -8,8 +8,8 @@ from typing import Any
 from exchange.api.v1.risk_service_pb2 import GetRiskSettingsRequest
 from exchange.client.errors import ignoring
 from exchange.model.store.namespaces import BROKER_LIMITS
-from exchange.rpc.access.kyc_status import find_account
-from exchange.rpc.access.sub_accounts import INHERITED_LIMITS
+from exchange.rpc.access.accounts.kyc_status import find_account
+from exchange.rpc.access.accounts.sub_accounts import INHERITED_LIMITS
 
 ServiceContext = Any
 """The `Context` of the service runtime, which is in a layer above this one."""

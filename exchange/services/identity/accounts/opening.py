@@ -10,8 +10,8 @@ from exchange.client.errors import ignoring
 from exchange.errors import ClientFault
 from exchange.model.store.namespaces import USERS
 from exchange.model.venue.venue_settings import TEMPLATE_ACCOUNT
+from exchange.rpc.access.accounts.kyc_status import PENDING, find_account
 from exchange.rpc.access.identities import Identities, User, hash_secret
-from exchange.rpc.access.kyc_status import PENDING, find_account
 from exchange.rpc.access.permissions import INVESTOR
 from exchange.rpc.translate.named import named_member
 from exchange.services.identity.accounts.older_rules import inherit_controls

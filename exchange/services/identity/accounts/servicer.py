@@ -17,8 +17,8 @@ from exchange.model.enums import KillScope, Standing
 from exchange.model.market.instrument import Account
 from exchange.model.store.namespaces import SUB_ACCOUNTS
 from exchange.model.versions.rules_version import RULES_11
-from exchange.rpc.access.account_stops import require_no_default, require_no_stop, stop_key
-from exchange.rpc.access.kyc_status import (
+from exchange.rpc.access.accounts.account_stops import require_no_default, require_no_stop, stop_key
+from exchange.rpc.access.accounts.kyc_status import (
     APPROVED,
     BLOCKING,
     IN_REVIEW,
@@ -26,9 +26,9 @@ from exchange.rpc.access.kyc_status import (
     kyc_state,
     kyc_status,
 )
+from exchange.rpc.access.accounts.ported_accounts import lineage_ids
+from exchange.rpc.access.accounts.sub_accounts import main_account, sub_accounts
 from exchange.rpc.access.permissions import denied
-from exchange.rpc.access.ported_accounts import lineage_ids
-from exchange.rpc.access.sub_accounts import main_account, sub_accounts
 from exchange.rpc.call import Call
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.rpc.translate.named import named_member
@@ -40,10 +40,10 @@ from exchange.services.identity.accounts.limits import (
 from exchange.services.identity.accounts.older_rules import inherit_controls, inherit_limits
 from exchange.services.identity.accounts.opening import open_account, request_id
 from exchange.services.identity.config import Config
-from exchange.services.identity.customers.record import Customers
+from exchange.services.identity.customers.record import CustomerDirectory
 from exchange.services.identity.notices.outbox import ACCOUNT, Notice, Outbox
 from exchange.services.identity.schema import PROFILES
-from exchange.services.identity.sessions import Sessions, session_user, signed_in_user
+from exchange.services.identity.sessions import SignInSessions, session_user, signed_in_user
 from exchange.services.identity.throttle import Throttle
 from exchange.services.runtime import Context, Principal
 from exchange.services.runtime.state.store import Store
@@ -59,7 +59,7 @@ class AccountServicer:
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox
-        self._sessions = Sessions(ctx, store)
+        self._sessions = SignInSessions(ctx, store)
         self._changing, self._throttle = asyncio.Lock(), Throttle("changes to accounts")
 
     async def ListOwnAccounts(
@@ -248,7 +248,7 @@ class AccountServicer:
             active=self._ctx.directory.standing_of(account) == Standing.ACTIVE,
             reduce_only=portfolio.reduce_only,
             kyc_status=kyc_status(self._ctx.records, account.account_id),
-            state=Customers(self._ctx).shown_state(first),
+            state=CustomerDirectory(self._ctx).shown_state(first),
             has_profile=bool(await self._store.rows(profile)),
             cash={balance.currency: balance.cash for balance in portfolio.balances},
             **{field: text for field, text in limits.items() if cash_bound(text, field)},

@@ -10,26 +10,26 @@ from typing import Any
 from exchange.errors import ClientFault, invalid
 from exchange.model.enums import Standing
 from exchange.model.store.namespaces import GATES, USERS
-from exchange.rpc.access.identities import User
-from exchange.rpc.access.kyc_status import (
+from exchange.rpc.access.accounts.kyc_status import (
     APPROVED,
     IN_REVIEW,
     RESTRICTED,
-    Gate,
+    KycRecord,
     find_account,
     kyc_state,
     kyc_status,
 )
-from exchange.rpc.access.ported_accounts import lineage_ids
+from exchange.rpc.access.accounts.ported_accounts import lineage_ids
+from exchange.rpc.access.accounts.sub_accounts import main_account, sub_accounts
+from exchange.rpc.access.identities import User
 from exchange.rpc.access.principal import readable_member_id
-from exchange.rpc.access.sub_accounts import main_account, sub_accounts
 from exchange.rpc.call import Call
 from exchange.rpc.translate.named import named_account
 from exchange.services.runtime import Context
 from exchange.services.runtime.lookups import account_names
 
 
-class Customers:
+class CustomerDirectory:
     """Looks up customers with their accounts, users and state in the replicated records."""
 
     def __init__(self, ctx: Context[Any]) -> None:
@@ -99,7 +99,7 @@ class Customers:
 
     def was_admitted(self, customer: int) -> bool:
         """Whether it could trade at some time, and has not been closed since."""
-        gate = self._ctx.records.decoded(GATES, str(self.lineage(customer)[-1]), Gate)
+        gate = self._ctx.records.decoded(GATES, str(self.lineage(customer)[-1]), KycRecord)
         return self.state(customer) == APPROVED or bool(
             gate and gate.state in {IN_REVIEW, RESTRICTED}
         )

@@ -14,13 +14,13 @@ from exchange.api.v1 import funding_service_pb2 as funding
 from exchange.api.v1.access_service_pb2 import UpdateUserRequest
 from exchange.errors import ClientFault
 from exchange.model.store.namespaces import ASSETS, GATES
-from exchange.rpc.access.kyc_status import APPROVED, CLOSED, ERASED, RESTRICTED, SUSPENDED
+from exchange.rpc.access.accounts.kyc_status import APPROVED, CLOSED, ERASED, RESTRICTED, SUSPENDED
 from exchange.rpc.call import Call
 from exchange.services.identity import owners
 from exchange.services.identity.config import Config
 from exchange.services.identity.customers import activity
-from exchange.services.identity.customers.record import Customers
-from exchange.services.identity.kyc.lifecycle import Decision, Lifecycle
+from exchange.services.identity.customers.record import CustomerDirectory
+from exchange.services.identity.kyc.lifecycle import CustomerLifecycle, ReviewDecision
 from exchange.services.identity.kyc.screening import KIND
 from exchange.services.identity.notices.outbox import SECURITY, Notice, Outbox, erase_contact
 from exchange.services.identity.schema import (
@@ -33,7 +33,7 @@ from exchange.services.identity.schema import (
     PROFILES,
     RECOVERY_CODES,
 )
-from exchange.services.identity.sessions import Sessions
+from exchange.services.identity.sessions import SignInSessions
 from exchange.services.runtime import Context
 from exchange.services.runtime.lookups import account_names
 from exchange.services.runtime.state.store import Store
@@ -48,17 +48,17 @@ _AMOUNTS = {
 }
 
 
-class Closure:
+class AccountCloser:
     """Closes a customer's account, and erases the personal data of a closed one.
 
     A retry of either step completes what an outage has interrupted.
     """
 
     def __init__(
-        self, ctx: Context[Config], store: Store, outbox: Outbox, lifecycle: Lifecycle
+        self, ctx: Context[Config], store: Store, outbox: Outbox, lifecycle: CustomerLifecycle
     ) -> None:
         self._ctx, self._store, self._outbox, self._lifecycle = ctx, store, outbox, lifecycle
-        self._customers, self._sessions = Customers(ctx), Sessions(ctx, store)
+        self._customers, self._sessions = CustomerDirectory(ctx), SignInSessions(ctx, store)
 
     async def close(self, customer: int, actor: str, note: str) -> None:
         """Block the account, look again that it is empty, then end all access to it."""
@@ -77,7 +77,7 @@ class Closure:
                     await lifecycle.enforce(customer, SUSPENDED, RESTRICTED)
                     await self._require_empty(customer, "closed")
                     await self._mark_closed(customer)
-                    await lifecycle.decide(customer, Decision(SUSPENDED, actor, note, CLOSED))
+                    await lifecycle.decide(customer, ReviewDecision(SUSPENDED, actor, note, CLOSED))
                 except BaseException:  # also a deadline: the customer must not stay blocked
                     await asyncio.shield(undo(customer, status or APPROVED, state))
                     raise
@@ -121,7 +121,7 @@ class Closure:
             uids = [user.uid for user in customers.users(ids[0]).values()] if is_final else []
             await self._store.write(lambda db: _erase(db, ids + lost, places, uids))
             if is_final and customers.state(ids[0]) != ERASED:
-                last = Decision(SUSPENDED, call.principal.name, "", ERASED)
+                last = ReviewDecision(SUSPENDED, call.principal.name, "", ERASED)
                 await self._lifecycle.decide(ids[0], last)
         await self._store.purge()
 

@@ -10,9 +10,9 @@ from exchange.api.v1.identity_service_pb2 import Profile
 from exchange.api.v1.party_service_pb2 import Party
 from exchange.model.store.namespaces import GATES
 from exchange.model.store.namespaces import PARTIES as PARTY_DATA
-from exchange.rpc.access.kyc_status import APPROVED, Gate
+from exchange.rpc.access.accounts.kyc_status import APPROVED, KycRecord
 from exchange.services.identity.batches import chunks
-from exchange.services.identity.customers.record import Customers
+from exchange.services.identity.customers.record import CustomerDirectory
 from exchange.services.identity.kyc.checks import country_code
 from exchange.services.identity.kyc.name_search import index_name
 from exchange.services.identity.parties.checks import NAME_MAX, merged
@@ -65,8 +65,10 @@ async def profiles_without(store: Store, table: sa.Table) -> list[list[int]]:
 
 async def adopt_approved(ctx: Context[Any], store: Store, customers: list[int]) -> None:
     """Give party data to those of some customers that are approved and have none."""
-    present = {one: str(Customers(ctx).lineage(one)[-1]) for one in customers}
-    gates = {one: ctx.records.decoded_or(GATES, key, Gate, None) for one, key in present.items()}
+    present = {one: str(CustomerDirectory(ctx).lineage(one)[-1]) for one in customers}
+    gates = {
+        one: ctx.records.decoded_or(GATES, key, KycRecord, None) for one, key in present.items()
+    }
     approved = [one for one, gate in gates.items() if gate and gate.status == APPROVED]
     await adopt_profiles(ctx, store, approved, replaces=False)
 

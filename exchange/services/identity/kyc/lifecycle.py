@@ -17,7 +17,7 @@ import sqlalchemy as sa
 from exchange.api.v1.policy_service_pb2 import SetKycStatusRequest
 from exchange.api.v1.policy_service_pb2_grpc import AccountGateServiceStub
 from exchange.model.venue.editions import default_of
-from exchange.rpc.access.kyc_status import (
+from exchange.rpc.access.accounts.kyc_status import (
     APPLIED,
     APPROVED,
     CLOSED,
@@ -29,7 +29,7 @@ from exchange.rpc.access.kyc_status import (
 )
 from exchange.services.identity.config import Config
 from exchange.services.identity.customers import activity
-from exchange.services.identity.customers.record import Customers
+from exchange.services.identity.customers.record import CustomerDirectory
 from exchange.services.identity.kyc import details
 from exchange.services.identity.notices.outbox import ACCOUNT, Notice, Outbox
 from exchange.services.identity.schema import DECISIONS, NAME_TERMS, PARTIES
@@ -41,7 +41,7 @@ ADOPTED = "profiles_adopted"
 """A mark: customers that were approved under an earlier edition have their party data."""
 
 
-class Decision(NamedTuple):
+class ReviewDecision(NamedTuple):
     """A KYC reviewer's decision on a customer.
 
     `note` is for staff and `message` for the customer. The status implies an empty `state`.
@@ -61,7 +61,7 @@ def last_message(db: sa.Connection, customer: int) -> str:
     return db.scalar(own.order_by(DECISIONS.c.id.desc()).limit(1)) or ""
 
 
-class Lifecycle:
+class CustomerLifecycle:
     """Applies KYC decisions to a customer's state, such as approved, restricted or closed.
 
     Callers hold `deciding` from reading a state until they have changed it.
@@ -69,7 +69,7 @@ class Lifecycle:
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox
-        self._customers = Customers(ctx)
+        self._customers = CustomerDirectory(ctx)
         self.deciding = asyncio.Lock()
 
     @property
@@ -90,7 +90,7 @@ class Lifecycle:
                     await details.adopt_approved(self._ctx, store, customers)
             await store.write(lambda db: store.save_mark(db, ADOPTED, 1))
 
-    async def decide(self, customer: int, decision: Decision) -> None:
+    async def decide(self, customer: int, decision: ReviewDecision) -> None:
         """Enforce a decision, record it and notify the customer."""
         ctx, status = self._ctx, decision.status
         before = self._customers.status(customer)

@@ -10,22 +10,22 @@ from exchange.errors import ClientFault, invalid
 from exchange.files.sanctions import FIRM, NAMES_MAX, PERSON
 from exchange.rpc.call import Call
 from exchange.services.identity.kyc.checks import checked_note, checked_profile
-from exchange.services.identity.kyc.screening import Listed, Screening
+from exchange.services.identity.kyc.screening import SanctionedName, SanctionsScreener
 
 REMOVED_SHOWN = 1000
 YEAR_MAX = 9999
 
 
-class ListServicer:
+class SanctionsListServicer:
     """The gRPC methods of KycService that import and search sanctions lists.
 
     One import at a time is collected in memory.
     """
 
-    def __init__(self, screening: Screening) -> None:
+    def __init__(self, screening: SanctionsScreener) -> None:
         self._screening, self._replacing = screening, asyncio.Lock()
         self._import_id = ""
-        self._imported: list[Listed] = []
+        self._imported: list[SanctionedName] = []
 
     async def ImportSanctions(
         self, request: pb.ImportSanctionsRequest, call: Call
@@ -79,7 +79,7 @@ class ListServicer:
         )
 
     async def _replace(
-        self, name: str, rows: Sequence[Listed], *, apply: bool
+        self, name: str, rows: Sequence[SanctionedName], *, apply: bool
     ) -> pb.ImportSanctionsResponse:
         async with self._replacing:
             old = (await self._screening.lists()).get(name, [])
@@ -89,16 +89,18 @@ class ListServicer:
         return changes
 
 
-def _listed(one: pb.SanctionedName) -> Listed:
+def _listed(one: pb.SanctionedName) -> SanctionedName:
     checked_note(f"{one.name} {one.reference}", "names")
     if one.kind not in {"", PERSON, FIRM}:
         raise invalid("kind", f"must be {PERSON}, {FIRM} or empty, not {one.kind[:50]!r}")
     if not (one.born_from <= one.born_to <= YEAR_MAX and bool(one.born_from) == bool(one.born_to)):
         raise invalid("born_to", f"{one.born_from} to {one.born_to} is not a range of years")
-    return Listed(one.name, one.reference, one.kind, one.born_from, one.born_to)
+    return SanctionedName(one.name, one.reference, one.kind, one.born_from, one.born_to)
 
 
-def _changes(old: Sequence[Listed], new: Sequence[Listed]) -> pb.ImportSanctionsResponse:
+def _changes(
+    old: Sequence[SanctionedName], new: Sequence[SanctionedName]
+) -> pb.ImportSanctionsResponse:
     before, after = ({(row.name, row.reference) for row in rows} for rows in (old, new))
     removed = [row for row in old if (row.name, row.reference) not in after]
     return pb.ImportSanctionsResponse(

@@ -24,7 +24,7 @@ BIRTH_YEARS_APART = 2
 """Lists and documents often differ a little, so only a larger difference rules a person out."""
 
 
-class Listed(NamedTuple):
+class SanctionedName(NamedTuple):
     """A name or alias on a sanctions list. The years of birth are 0 if unknown."""
 
     name: str
@@ -44,7 +44,7 @@ class Listed(NamedTuple):
         return not (year and self.born_from) or apart <= BIRTH_YEARS_APART
 
 
-class Screening:
+class SanctionsScreener:
     """Screens customers' profiles against the sanctions lists, which it holds in memory.
 
     The lists change only on the store's writer thread.
@@ -52,7 +52,7 @@ class Screening:
 
     def __init__(self, store: Store, threshold: int) -> None:
         self._store, self._threshold = store, threshold
-        self._lists: dict[str, tuple[Sequence[Listed], NameIndex]] = {}
+        self._lists: dict[str, tuple[Sequence[SanctionedName], NameIndex]] = {}
         self._loaded, self._due = asyncio.Event(), asyncio.Event()
 
     @property
@@ -64,18 +64,18 @@ class Screening:
         """Read and index the stored lists."""
         stored = defaultdict(list)
         for row in await self._store.rows(SANCTIONS.select()):
-            stored[row.list].append(Listed._make(tuple(row)[1:]))
+            stored[row.list].append(SanctionedName._make(tuple(row)[1:]))
         self._lists = {
             name: (rows, await asyncio.to_thread(_index, rows)) for name, rows in stored.items()
         }
         self._loaded.set()
 
-    async def lists(self) -> dict[str, Sequence[Listed]]:
+    async def lists(self) -> dict[str, Sequence[SanctionedName]]:
         """The names of each list. Waits until they are indexed, as every screening must."""
         await self._loaded.wait()
         return {name: rows for name, (rows, _) in self._lists.items()}
 
-    async def replace(self, name: str, rows: Sequence[Listed]) -> None:
+    async def replace(self, name: str, rows: Sequence[SanctionedName]) -> None:
         """Replace one list, or delete it. Every profile is then screened again."""
         await self._loaded.wait()
         indexed = {name: (rows, await asyncio.to_thread(_index, rows))} if rows else {}
@@ -101,7 +101,7 @@ class Screening:
             for at, score in index.search(profile.full_name, self._threshold)
             if rows[at].allows(year)
         ]
-        entries: dict[tuple[str, str], tuple[int, Listed]] = {}
+        entries: dict[tuple[str, str], tuple[int, SanctionedName]] = {}
         for score, name, row in sorted(found, key=lambda one: -one[0]):
             entries.setdefault((name, row.reference or row.name), (score, row))
         return [
@@ -156,7 +156,7 @@ class Screening:
         return [self.screen(db, account_id) for account_id in account_ids]
 
 
-def _index(rows: Sequence[Listed]) -> NameIndex:
+def _index(rows: Sequence[SanctionedName]) -> NameIndex:
     from exchange.services.identity.kyc.name_index import NameIndex
 
     return NameIndex([row.name for row in rows], [row.kind for row in rows])

@@ -13,7 +13,7 @@ from exchange.api.v1 import identity_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.files.text import read_text
 from exchange.model.store.namespaces import GATES
-from exchange.rpc.access.kyc_status import (
+from exchange.rpc.access.accounts.kyc_status import (
     APPLIED,
     APPROVED,
     CLOSED,
@@ -33,14 +33,14 @@ from exchange.services.identity import owners
 from exchange.services.identity.batches import chunks
 from exchange.services.identity.config import Config
 from exchange.services.identity.customers import activity
-from exchange.services.identity.customers.record import Customers
+from exchange.services.identity.customers.record import CustomerDirectory
 from exchange.services.identity.kyc.checks import check_holder, checked_note, checked_profile
-from exchange.services.identity.kyc.closure import Closure
+from exchange.services.identity.kyc.closure import AccountCloser
 from exchange.services.identity.kyc.details import former_values, profile_of
-from exchange.services.identity.kyc.lifecycle import Decision, Lifecycle, last_message
-from exchange.services.identity.kyc.list_servicer import ListServicer
+from exchange.services.identity.kyc.lifecycle import CustomerLifecycle, ReviewDecision, last_message
+from exchange.services.identity.kyc.list_servicer import SanctionsListServicer
 from exchange.services.identity.kyc.name_search import index_name
-from exchange.services.identity.kyc.screening import KIND, Screening
+from exchange.services.identity.kyc.screening import KIND, SanctionsScreener
 from exchange.services.identity.notices.outbox import Outbox
 from exchange.services.identity.schema import ALERTS, DECISIONS, PROFILES
 from exchange.services.identity.sessions import session_user
@@ -62,20 +62,23 @@ class ProviderResult(msgspec.Struct):
     note: str = ""
 
 
-class KycServicer(ListServicer):
+class KycServicer(SanctionsListServicer):
     """The gRPC servicer for customers' KYC profiles, their review and their status."""
 
     def __init__(
         self,
         ctx: Context[Config],
         store: Store,
-        screening: Screening,
+        screening: SanctionsScreener,
         outbox: Outbox,
-        lifecycle: Lifecycle,
+        lifecycle: CustomerLifecycle,
     ) -> None:
         super().__init__(screening)
         self._ctx, self._store, self._lifecycle = ctx, store, lifecycle
-        self._customers, self.closure = Customers(ctx), Closure(ctx, store, outbox, lifecycle)
+        self._customers, self.closure = (
+            CustomerDirectory(ctx),
+            AccountCloser(ctx, store, outbox, lifecycle),
+        )
         file = ctx.config.provider_secret_file
         self._provider = Signer(read_text(ctx.path(file))) if file else None
         self._deciding = lifecycle.deciding
@@ -100,13 +103,13 @@ class KycServicer(ListServicer):
             state == APPLIED and is_rejected and self._lifecycle.is_strict
         )
         if is_leaving:
-            await self._decide(customer, Decision(SUSPENDED, "screening", SANCTIONS_ALERT))
+            await self._decide(customer, ReviewDecision(SUSPENDED, "screening", SANCTIONS_ALERT))
         elif state in {APPROVED, IN_REVIEW}:
             await self._decide(
-                customer, Decision(PENDING, "screening", SANCTIONS_ALERT, RESTRICTED)
+                customer, ReviewDecision(PENDING, "screening", SANCTIONS_ALERT, RESTRICTED)
             )
 
-    async def _decide(self, customer: int, decision: Decision) -> None:
+    async def _decide(self, customer: int, decision: ReviewDecision) -> None:
         """A rejection would let staff pay out an applicant who has an open sanctions alert."""
         if (
             decision.status == REJECTED
@@ -164,7 +167,7 @@ class KycServicer(ListServicer):
                     state = self._customers.state(account_id)
                     state = IN_REVIEW if state == APPROVED else state
                     await self._decide(
-                        account_id, Decision(PENDING, call.principal.name, NEW_DETAILS, state)
+                        account_id, ReviewDecision(PENDING, call.principal.name, NEW_DETAILS, state)
                     )
                 await self._store.write(save)
             elif self._lifecycle.is_strict and self._customers.status(account_id) == REJECTED:
@@ -251,7 +254,7 @@ class KycServicer(ListServicer):
                 RESTRICTED if is_flagged and self._customers.state(account_id) != APPLIED else ""
             )
             await self._decide(
-                account_id, Decision(status, call.principal.name, note, state, message)
+                account_id, ReviewDecision(status, call.principal.name, note, state, message)
             )
         return pb.DecideReviewResponse()
 
@@ -274,7 +277,7 @@ class KycServicer(ListServicer):
         account_id = self._customers.lineage(account_id)[0]
         async with self._deciding:
             if not await self._store.rows(DECISIONS.select().filter_by(callback_id=callback_id)):
-                new = Decision(status, "provider", note, callback_id=callback_id)
+                new = ReviewDecision(status, "provider", note, callback_id=callback_id)
                 is_held = status == APPROVED and await self._screening.is_flagged(account_id)
                 current, state = (
                     self._customers.status(account_id),

@@ -24,7 +24,7 @@ from exchange.model.money.risk_event import CashAdjusted, MarginCall
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
 from exchange.model.units import NS_PER_S
-from exchange.rpc.access.ported_accounts import lineage_ids
+from exchange.rpc.access.accounts.ported_accounts import lineage_ids
 from exchange.rpc.translate.money import cash_text
 from exchange.services.identity.access_changes import changes_in, store_changes
 from exchange.services.identity.batches import chunks, insert_all
@@ -34,7 +34,7 @@ from exchange.services.identity.notices.outbox import Outbox
 from exchange.services.identity.notices.staff_debits import report_debits
 from exchange.services.identity.owners import claim
 from exchange.services.identity.schema import ALERTS, TRANSFERS
-from exchange.services.identity.sign_in.changes import Changes
+from exchange.services.identity.sign_in.changes import CredentialChanges
 from exchange.services.runtime import Context, Page, Position, Shard
 from exchange.services.runtime.cluster.consumer import STEP_EVENTS
 from exchange.services.runtime.state.store import Store
@@ -55,7 +55,7 @@ async def monitor_transfers(ctx: Context[Config], store: Store, outbox: Outbox) 
 
 async def _monitor(ctx: Context[Config], shard: Shard, store: Store, outbox: Outbox) -> None:
     number, stored = shard.number, store.positions
-    credentials, own_name = Changes(ctx, store, outbox), (await ctx.client.whoami()).name
+    credentials, own_name = CredentialChanges(ctx, store, outbox), (await ctx.client.whoami()).name
     kinds = kinds_of(
         CashAdjusted,
         MarginCall,

@@ -44,7 +44,7 @@ def is_allowed(address: str, networks: Sequence[str]) -> bool:
     return is_listed or (host.is_global and not host.is_multicast)
 
 
-class Courier:
+class NoticeSender:
     """Delivers the queued notices to users by mail and webhook."""
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:

@@ -16,10 +16,10 @@ import sqlalchemy as sa
 from exchange.api.v1.customer_service_pb2 import LocalMail
 from exchange.feeds.refdata.brand import brand_of
 from exchange.model.store.namespaces import USERS
+from exchange.rpc.access.accounts.kyc_status import find_account
+from exchange.rpc.access.accounts.ported_accounts import lineage
+from exchange.rpc.access.accounts.sub_accounts import main_account
 from exchange.rpc.access.identities import User, hash_secret
-from exchange.rpc.access.kyc_status import find_account
-from exchange.rpc.access.ported_accounts import lineage
-from exchange.rpc.access.sub_accounts import main_account
 from exchange.services.identity.config import Config
 from exchange.services.identity.schema import CONTACTS, DELIVERIES, LINKS
 from exchange.services.identity.venue import venue_name

@@ -11,7 +11,7 @@ from exchange.api.v1 import party_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.model.market.instrument import Account
 from exchange.model.store.namespaces import PARTIES as NAMESPACE
-from exchange.rpc.access.ported_accounts import lineage_ids
+from exchange.rpc.access.accounts.ported_accounts import lineage_ids
 from exchange.rpc.call import Call
 from exchange.rpc.translate.page_token import decode_named_token, encode_page_token, page_size
 from exchange.services.identity import owners

@@ -15,11 +15,11 @@ from exchange.model.batches.event_scan import kinds_of
 from exchange.model.store.namespaces import CREDENTIAL_CHANGES
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.units import NS_PER_S
-from exchange.rpc.access.credential_rule import Change, is_in_force
+from exchange.rpc.access.credential_rule import CredentialChange, is_in_force
 from exchange.rpc.access.identities import User
 from exchange.services.identity.config import Config
 from exchange.services.identity.customers import activity
-from exchange.services.identity.customers.record import Customers
+from exchange.services.identity.customers.record import CustomerDirectory
 from exchange.services.identity.notices.outbox import NOTICES_KEPT_S, Outbox
 from exchange.services.identity.schema import ACTIVITY
 from exchange.services.runtime import Context, Principal
@@ -30,7 +30,7 @@ HELD = "For your safety, withdrawals may be held for a while; the Wallet page sa
 _RECORDS = kinds_of(RecordChanged)
 
 
-class Changes:
+class CredentialChanges:
     """Holds withdrawals after a change of a user's credentials, and reports the change.
 
     Call `hold` before a change takes effect, and `report` with it.
@@ -38,7 +38,7 @@ class Changes:
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox
-        self._customers = Customers(ctx)
+        self._customers = CustomerDirectory(ctx)
 
     async def hold(self, who: Principal, user: User, what: str) -> None:
         """Hold the withdrawals of an investor's account."""
@@ -76,7 +76,7 @@ class Changes:
                 continue
             member, _, account = record.key.partition("/")
             try:
-                change = decode_record(record.namespace, record.key, record.value, Change)
+                change = decode_record(record.namespace, record.key, record.value, CredentialChange)
                 if not change.news:
                     continue
                 await self._ctx.home.sync()

@@ -54,7 +54,7 @@ def use_link(db: sa.Connection, link: sa.Row[Any]) -> None:
     db.execute(LINKS.delete().filter_by(email=link.email))
 
 
-class Links:
+class MailLinks:
     """Sends and checks the one-time links by which a user proves control of a mail address."""
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:

@@ -19,7 +19,7 @@ from exchange.services.identity.notices.outbox import Outbox, save_contact
 from exchange.services.identity.schema import LINKS, LOGINS
 from exchange.services.identity.sessions import signed_in_user
 from exchange.services.identity.sign_in import factors
-from exchange.services.identity.sign_in.links import EMAIL, RESET, SIGN_UP, Links, use_link
+from exchange.services.identity.sign_in.links import EMAIL, RESET, SIGN_UP, MailLinks, use_link
 from exchange.services.identity.sign_in.logins import WRONG_CODE
 from exchange.services.identity.sign_in.passwords import check_password, refuse_common
 from exchange.services.identity.sign_in.session_servicer import SessionServicer
@@ -36,7 +36,7 @@ class LoginServicer(SessionServicer):
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         super().__init__(ctx, store, outbox)
-        self._identities, self._links = Identities(ctx.records), Links(ctx, store, outbox)
+        self._identities, self._links = Identities(ctx.records), MailLinks(ctx, store, outbox)
         self._new_secrets: dict[str, tuple[bytes, float]] = {}
 
     async def SignUp(self, request: pb.SignUpRequest, call: Call) -> pb.SignUpResponse:

@@ -23,7 +23,7 @@ RECOVERY_CODE_COUNT = 10
 RETRY_STEPS = 600 // factors.STEP_S
 
 
-class Logins:
+class LoginFactors:
     """Checks users' passwords, TOTP codes and recovery codes. Callers do the throttling."""
 
     def __init__(self, store: Store, outbox: Outbox) -> None:

@@ -50,7 +50,7 @@ class _KeySet(msgspec.Struct):
     keys: list[dict[str, Any]]
 
 
-class Provider:
+class OidcClient:
     """A client of one OpenID Connect provider. Refusals and its failures are ClientFaults."""
 
     _discovery: _Discovery

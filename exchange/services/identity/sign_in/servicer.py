@@ -31,18 +31,18 @@ from exchange.services.identity.config import Config
 from exchange.services.identity.customers import activity
 from exchange.services.identity.notices.outbox import Outbox, save_contact
 from exchange.services.identity.schema import LINKS, LOGINS, RECOVERY_CODES
-from exchange.services.identity.sessions import Sessions
+from exchange.services.identity.sessions import SignInSessions
 from exchange.services.identity.sign_in import factors
-from exchange.services.identity.sign_in.changes import Changes
+from exchange.services.identity.sign_in.changes import CredentialChanges
 from exchange.services.identity.sign_in.links import (
     RECOVERY,
     SIGN_UP,
-    Links,
+    MailLinks,
     normal_email,
     use_link,
 )
-from exchange.services.identity.sign_in.logins import Logins
-from exchange.services.identity.sign_in.oidc import Provider
+from exchange.services.identity.sign_in.logins import LoginFactors
+from exchange.services.identity.sign_in.oidc import OidcClient
 from exchange.services.identity.sign_in.passwords import check_password, refuse_common
 from exchange.services.identity.throttle import Throttle, client_address
 from exchange.services.identity.venue import check_terms, venue_name
@@ -56,15 +56,18 @@ class SignInServicer:
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox
         self._identities = Identities(ctx.records)
-        self._sessions, self._changes = Sessions(ctx, store), Changes(ctx, store, outbox)
+        self._sessions, self._changes = (
+            SignInSessions(ctx, store),
+            CredentialChanges(ctx, store, outbox),
+        )
         self._attempt = Throttle().attempt
-        self._logins, self._links = Logins(store, outbox), Links(ctx, store, outbox)
+        self._logins, self._links = LoginFactors(store, outbox), MailLinks(ctx, store, outbox)
         self._signing_up = asyncio.Lock()
         self._enrolment_key = secrets.token_bytes()
         self._provider = None
         if oidc := ctx.config.oidc:
             file = oidc.client_secret_file
-            self._provider = Provider(oidc, read_secret(ctx.path(file)) if file else "")
+            self._provider = OidcClient(oidc, read_secret(ctx.path(file)) if file else "")
 
     async def GetSignInMethods(
         self, request: pb.GetSignInMethodsRequest, call: Call
@@ -187,7 +190,7 @@ class SignInServicer:
         if not self._ctx.config.passwords:
             raise ClientFault("FAILED_PRECONDITION", "passwords are off; use single sign-on")
 
-    def _oidc(self) -> Provider:
+    def _oidc(self) -> OidcClient:
         if self._provider is None:
             raise ClientFault("FAILED_PRECONDITION", "[identity.oidc] is not configured")
         return self._provider

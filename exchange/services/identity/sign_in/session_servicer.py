@@ -10,9 +10,9 @@ from exchange.rpc.call import Call
 from exchange.services.identity.config import Config
 from exchange.services.identity.customers import activity
 from exchange.services.identity.notices.outbox import Outbox
-from exchange.services.identity.sessions import Sessions, signed_in_user
-from exchange.services.identity.sign_in.changes import Changes
-from exchange.services.identity.sign_in.logins import WRONG_CODE, Logins
+from exchange.services.identity.sessions import SignInSessions, signed_in_user
+from exchange.services.identity.sign_in.changes import CredentialChanges
+from exchange.services.identity.sign_in.logins import WRONG_CODE, LoginFactors
 from exchange.services.identity.throttle import Throttle
 from exchange.services.identity.venue import check_terms
 from exchange.services.runtime import Context
@@ -29,8 +29,8 @@ class SessionServicer:
 
     def __init__(self, ctx: Context[Config], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox
-        self._sessions, self._logins = Sessions(ctx, store), Logins(store, outbox)
-        self._changes = Changes(ctx, store, outbox)
+        self._sessions, self._logins = SignInSessions(ctx, store), LoginFactors(store, outbox)
+        self._changes = CredentialChanges(ctx, store, outbox)
         # Apart from sign-in's, so that an outsider's guesses cannot block a user's withdrawals.
         self._throttle = Throttle("wrong passwords or codes")
         self._confirmations = Throttle("confirmations")

@@ -14,7 +14,7 @@ from exchange.client import ClientError
 from exchange.client.errors import ignoring
 from exchange.model.store.namespaces import ASSETS, GATES, USERS
 from exchange.rpc.access.identities import User
-from exchange.services.identity.customers.record import Customers
+from exchange.services.identity.customers.record import CustomerDirectory
 from exchange.services.identity.kyc.name_search import with_name
 from exchange.services.identity.notices.outbox import Outbox
 from exchange.services.identity.sign_in.links import normal_email
@@ -26,7 +26,7 @@ REFERENCE_BYTES_MAX = 200
 ID_MAX = 2**63 - 1
 
 
-class Search:
+class CustomerSearch:
     """One search of the support desk for customers, by whatever they quote.
 
     Attributes:
@@ -36,7 +36,7 @@ class Search:
 
     def __init__(self, ctx: Context[Any], store: Store, outbox: Outbox) -> None:
         self._ctx, self._store, self._outbox = ctx, store, outbox
-        self._customers = Customers(ctx)
+        self._customers = CustomerDirectory(ctx)
         self.found: dict[int, str] = {}
         self.warnings: list[str] = []
 

@@ -11,26 +11,26 @@ from exchange.api.v1 import support_service_pb2 as pb
 from exchange.api.v1.identity_service_pb2 import Profile
 from exchange.errors import ClientFault, invalid
 from exchange.model.notation.spelling import one_of
+from exchange.rpc.access.accounts.kyc_status import ERASED
 from exchange.rpc.access.identities import Identities, User, hash_secret
-from exchange.rpc.access.kyc_status import ERASED
 from exchange.rpc.access.permissions import Permission, allows
 from exchange.rpc.call import Call
 from exchange.rpc.catalogue import rpc_of
 from exchange.rpc.translate.page_token import decode_page_token, encode_page_token, page_size
 from exchange.services.identity.config import Config
 from exchange.services.identity.customers import activity
-from exchange.services.identity.customers.record import Customers
+from exchange.services.identity.customers.record import CustomerDirectory
 from exchange.services.identity.kyc.checks import checked_note
-from exchange.services.identity.kyc.closure import Closure
+from exchange.services.identity.kyc.closure import AccountCloser
 from exchange.services.identity.kyc.details import profile_of
 from exchange.services.identity.kyc.lifecycle import last_message
 from exchange.services.identity.notices.outbox import Outbox
 from exchange.services.identity.schema import ACTIVITY, CONTACTS, PROFILES
-from exchange.services.identity.sessions import Sessions
-from exchange.services.identity.sign_in.changes import Changes
-from exchange.services.identity.sign_in.links import EMAIL, EMAIL_CHARS_MAX, RECOVERY, Links
-from exchange.services.identity.sign_in.logins import Logins
-from exchange.services.identity.support.search import ID_MAX, Search
+from exchange.services.identity.sessions import SignInSessions
+from exchange.services.identity.sign_in.changes import CredentialChanges
+from exchange.services.identity.sign_in.links import EMAIL, EMAIL_CHARS_MAX, RECOVERY, MailLinks
+from exchange.services.identity.sign_in.logins import LoginFactors
+from exchange.services.identity.support.search import ID_MAX, CustomerSearch
 from exchange.services.runtime import Context
 from exchange.services.runtime.lookups import timestamp
 from exchange.services.runtime.personal_data import fingerprint
@@ -43,12 +43,12 @@ class SupportServicer:
     """The gRPC servicer of the support desk: find customers, add notes and reset logins."""
 
     def __init__(
-        self, ctx: Context[Config], store: Store, outbox: Outbox, closure: Closure
+        self, ctx: Context[Config], store: Store, outbox: Outbox, closure: AccountCloser
     ) -> None:
         self._ctx, self._store, self._outbox, self._closure = ctx, store, outbox, closure
-        self._customers, self._sessions = Customers(ctx), Sessions(ctx, store)
-        self._logins, self._links = Logins(store, outbox), Links(ctx, store, outbox)
-        self._changes = Changes(ctx, store, outbox)
+        self._customers, self._sessions = CustomerDirectory(ctx), SignInSessions(ctx, store)
+        self._logins, self._links = LoginFactors(store, outbox), MailLinks(ctx, store, outbox)
+        self._changes = CredentialChanges(ctx, store, outbox)
 
     async def SearchCustomers(
         self, request: pb.SearchCustomersRequest, call: Call
@@ -63,7 +63,7 @@ class SupportServicer:
         size = min(page_size(request.page_size or len(request.accounts) or PAGE_DEFAULT), PAGE_MAX)
         before = _before(request.page_token)
         await self._ctx.sync()
-        search = Search(self._ctx, self._store, self._outbox)
+        search = CustomerSearch(self._ctx, self._store, self._outbox)
         for name in request.accounts:
             search.add_account(name)
         if not request.accounts:

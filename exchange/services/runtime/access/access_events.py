@@ -12,7 +12,7 @@ from exchange.cancellation import cancel_until_done
 from exchange.client import ClientError
 from exchange.rpc.access.access_gaps import gap_event
 from exchange.rpc.access.access_log import AccessLog, numbers_in, packed_events, unpacked
-from exchange.services.runtime.cluster.cluster_link import ClusterLink, NodeLink, log
+from exchange.services.runtime.cluster.connections import ClusterConnection, NodeMonitor, log
 
 REPORT_EVENTS = 500
 RESUBSCRIBE_S = 0.5
@@ -21,7 +21,7 @@ RESUBSCRIBE_S = 0.5
 class AccessReporter:
     """Forwards one service's logins and refusals to a node for the audit trail, at least once."""
 
-    def __init__(self, link: ClusterLink, name: str) -> None:
+    def __init__(self, link: ClusterConnection, name: str) -> None:
         self.log = AccessLog(name)
         self._link = link
 
@@ -42,11 +42,11 @@ class AccessReporter:
             self.log.delivered = events[-1].number
 
 
-async def unread_access_logs(link: ClusterLink, after: Mapping[str, int]) -> dict[str, int]:
+async def unread_access_logs(link: ClusterConnection, after: Mapping[str, int]) -> dict[str, int]:
     """The newest number of each answering node's log that has events beyond `after`."""
     request = pb.SubscribeAccessEventsRequest(after=after)
 
-    async def first_page(node: NodeLink) -> pb.SubscribeAccessEventsResponse | None:
+    async def first_page(node: NodeMonitor) -> pb.SubscribeAccessEventsResponse | None:
         async with aclosing(node.stream("SubscribeAccessEvents", request)) as stream:
             return await anext(stream, None)
 
@@ -55,7 +55,7 @@ async def unread_access_logs(link: ClusterLink, after: Mapping[str, int]) -> dic
 
 
 async def read_access_events(
-    link: ClusterLink, after: Mapping[str, int]
+    link: ClusterConnection, after: Mapping[str, int]
 ) -> AsyncGenerator[list[pb.AccessEvent], None]:
     """Pages from every node's log, each log in order."""
     async with aclosing(read_packed_access_events(link, after)) as pages:
@@ -64,13 +64,13 @@ async def read_access_events(
 
 
 async def read_packed_access_events(
-    link: ClusterLink, after: Mapping[str, int]
+    link: ClusterConnection, after: Mapping[str, int]
 ) -> AsyncGenerator[pb.PackedAccessEvents, None]:
     """As `read_access_events`, without an object per event."""
     cursors = dict(after)
     pages: asyncio.Queue[pb.PackedAccessEvents | ClientError] = asyncio.Queue(len(link.nodes))
 
-    async def follow(node: NodeLink) -> None:
+    async def follow(node: NodeMonitor) -> None:
         while True:
             if node.role:
                 request = pb.SubscribeAccessEventsRequest(after=cursors, packed=True)

@@ -16,7 +16,7 @@ from exchange.model.store.namespaces import APPROVALS
 from exchange.rpc.call import Call, Handler
 from exchange.rpc.catalogue import describe
 from exchange.rpc.held_requests import (
-    Held,
+    HeldRequest,
     carry_out,
     credential_waits,
     hold,
@@ -24,7 +24,7 @@ from exchange.rpc.held_requests import (
     is_staff_request,
     waits,
 )
-from exchange.services.runtime.cluster.cluster_link import log
+from exchange.services.runtime.cluster.connections import log
 from exchange.services.runtime.shard import Shard
 
 SCAN_S = 0.25
@@ -95,11 +95,11 @@ class ServiceApprovals:
                 changes = -1
 
     async def _carry_out(self, key: str, call: Call) -> None:
-        held = self._records.decoded_or(APPROVALS, key, Held, None)
+        held = self._records.decoded_or(APPROVALS, key, HeldRequest, None)
         if held and held.state == "approved" and (handler := self._actions.get(held.action)):
             await self._write(key, await carry_out(self._records, held, handler, call))
 
-    async def _write(self, key: str, held: Held) -> None:
+    async def _write(self, key: str, held: HeldRequest) -> None:
         value, version = msgspec.json.encode(held), self._records.version(APPROVALS, key)
         await self._home.client.put_record(APPROVALS, key, value, expected_version=version)
         await self._home.sync()

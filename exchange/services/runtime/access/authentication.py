@@ -18,7 +18,7 @@ from exchange.client import ClientError, UnavailableError
 from exchange.config.node_config import TlsConfig
 from exchange.errors import ClientFault
 from exchange.model.store.namespaces import KEYS
-from exchange.rpc.access.access_log import AccessLog, Origin
+from exchange.rpc.access.access_log import AccessLog, RequestOrigin
 from exchange.rpc.access.auth import (
     CertificateAuthenticator,
     OpenAuthenticator,
@@ -30,9 +30,9 @@ from exchange.rpc.access.key_auth import KeyAuthenticator
 from exchange.rpc.access.permissions import READ
 from exchange.rpc.access.principal import Principal
 from exchange.rpc.access.public_keys import is_signed
-from exchange.rpc.access.tls_context import certificate_owner
+from exchange.rpc.access.tls.tls_context import certificate_owner
 from exchange.services.runtime.access.revoked_certificates import RevokedCertificates
-from exchange.services.runtime.cluster.cluster_link import ClusterLink, log
+from exchange.services.runtime.cluster.connections import ClusterConnection, log
 from exchange.services.runtime.cluster.reference_data import ReferenceData
 
 RECHECK_S = 1.0
@@ -41,10 +41,10 @@ SECRETS_MAX = 100_000
 VERIFIED_MAX = 20_000
 
 
-class Verifier:
+class CredentialVerifier:
     """Checks clients' credentials against the cluster's, and ends sessions when they lapse."""
 
-    def __init__(self, link: ClusterLink, reference: ReferenceData, tls: TlsConfig) -> None:
+    def __init__(self, link: ClusterConnection, reference: ReferenceData, tls: TlsConfig) -> None:
         self.link = link
         self.reference = reference
         self.keys = KeyAuthenticator(TokenAuthenticator([]))
@@ -102,7 +102,7 @@ class Verifier:
         self._recheck()
 
 
-class _Verified(msgspec.Struct, gc=False):
+class _CachedToken(msgspec.Struct, gc=False):
     """A cached token check: the token's owner, until a record changes or something expires."""
 
     principal: Principal
@@ -116,11 +116,11 @@ class Authentication:
     Refusals raise ClientFault and are audited; `address` is the client's IP.
     """
 
-    def __init__(self, verifier: Verifier, access_log: AccessLog) -> None:
+    def __init__(self, verifier: CredentialVerifier, access_log: AccessLog) -> None:
         self._verifier = verifier
         self._identities = verifier.keys.identities
         self._access_log = access_log
-        self._verified: dict[tuple[str, str], _Verified] = {}
+        self._verified: dict[tuple[str, str], _CachedToken] = {}
 
     @property
     def is_open(self) -> bool:
@@ -145,7 +145,7 @@ class Authentication:
             if len(self._verified) >= VERIFIED_MAX:
                 self._verified.clear()
             ends = [end for end in (found.expires, found.previous_expires) if end > now]
-            self._verified[caller] = _Verified(principal, changes, min(ends, default=math.inf))
+            self._verified[caller] = _CachedToken(principal, changes, min(ends, default=math.inf))
             return principal
         if identities.handles(token):
             await self.catch_up()
@@ -270,6 +270,6 @@ class Authentication:
         except ClientFault as fault:
             # An unknown id may be a secret typed into the wrong field.
             who = Principal(credential=key if self._identities.exists(key) else "")
-            origin = Origin(self._access_log, who, address, "authenticate")
+            origin = RequestOrigin(self._access_log, who, address, "authenticate")
             origin.record("refusal", f"{fault.reason}: {fault.message}")
             raise

@@ -9,8 +9,8 @@ from functools import lru_cache
 from msgspec.structs import asdict, replace
 
 from exchange.client import TlsFiles
-from exchange.rpc.access.certificate_expiry import shake_hands
-from exchange.rpc.access.tls_context import RenewingContext
+from exchange.rpc.access.tls.certificate_expiry import shake_hands
+from exchange.rpc.access.tls.tls_context import RenewingContext
 from exchange.services.runtime.settings import Settings
 
 LOOK_S = 0.5

@@ -19,9 +19,9 @@ from exchange.config.node_config import NodeConfig
 from exchange.errors import ClientFault, NotServing, OperatorFault, Overloaded
 from exchange.rpc.access.access_log import AccessLog
 from exchange.rpc.access.auth import bearer_token
-from exchange.rpc.access.callers import Callers
+from exchange.rpc.access.call_limits.callers import CallLimiter
 from exchange.rpc.access.principal import NOBODY
-from exchange.rpc.access.served_certificates import ServedCertificates
+from exchange.rpc.access.tls.served_certificates import ServedCertificates
 from exchange.rpc.account_scope import AccountScope
 from exchange.rpc.call import Call, Handler, Policy
 from exchange.rpc.dispatch import Dispatcher
@@ -32,12 +32,16 @@ from exchange.rpc.server_options import LAST_WORDS_S, server_options
 from exchange.rpc.shutdown import Shutdown
 from exchange.rpc.steady_server import build_server
 from exchange.services.runtime.access.approvals import ServiceApprovals
-from exchange.services.runtime.access.authentication import RECHECK_S, Authentication, Verifier
+from exchange.services.runtime.access.authentication import (
+    RECHECK_S,
+    Authentication,
+    CredentialVerifier,
+)
 from exchange.services.runtime.settings import Settings
 from exchange.services.runtime.shard import Shard
 
 
-class Owner(Protocol):
+class GrpcHostContext(Protocol):
     """What a service's gRPC server needs from the context of that service."""
 
     settings: Settings
@@ -55,15 +59,15 @@ class GrpcHost(grpc.aio.ServerInterceptor):
 
     def __init__(
         self,
-        ctx: Owner,
-        verifier: Verifier,
+        ctx: GrpcHostContext,
+        verifier: CredentialVerifier,
         apis: Sequence[tuple[ServiceDescriptor, object]],
         policies: Sequence[Policy] = (),
     ) -> None:
         self._ctx, self._verifier = ctx, verifier
         defaults, tls = NodeConfig(data_dir=""), ctx.settings.tls
         limits = defaults.limits
-        callers = Callers(calls_max=limits.calls, caller_calls_max=limits.caller_calls)
+        callers = CallLimiter(calls_max=limits.calls, caller_calls_max=limits.caller_calls)
         self._certificates = ServedCertificates(tls) if tls.certificate_file else None
         self._shutdown, self._health = Shutdown(), HealthService(callers)
         self._server = build_server(server_options(defaults), [self])

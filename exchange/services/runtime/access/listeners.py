@@ -11,7 +11,7 @@ from pathlib import Path
 
 from exchange.config.address import is_loopback, join_address, parse_address
 from exchange.errors import OperatorFault
-from exchange.services.runtime.cluster.cluster_link import log
+from exchange.services.runtime.cluster.connections import log
 from exchange.services.runtime.settings import Settings
 
 LOOPBACK = "127.0.0.1"

@@ -13,7 +13,7 @@ from exchange.config.node_config import TlsConfig
 from exchange.errors import ClientFault
 from exchange.rpc.access.auth import AuthContext, Authenticator, Metadata
 from exchange.rpc.access.principal import Principal
-from exchange.services.runtime.cluster.cluster_link import NodeLink, log
+from exchange.services.runtime.cluster.connections import NodeMonitor, log
 
 CERTIFICATE_KEY = "x509_pem_cert"
 LAST_WORDS_S = 0.2
@@ -28,16 +28,16 @@ class RevokedCertificates:
     Raises OperatorFault if `tls.client_crl_file` cannot be used.
     """
 
-    def __init__(self, inner: Authenticator, nodes: Sequence[NodeLink], tls: TlsConfig) -> None:
+    def __init__(self, inner: Authenticator, nodes: Sequence[NodeMonitor], tls: TlsConfig) -> None:
         self._inner, self._nodes = inner, nodes
         self._connections: dict[asyncio.Transport, bytes] = {}
         self._local: Callable[[bytes], str] = lambda _: ""
         self.alarm: Callable[[float], str] = lambda _: ""
         """Reloads the local list; returns what is wrong with it."""
         if tls.client_crl_file:
-            from exchange.rpc.access.revocations import Revocations
+            from exchange.rpc.access.tls.revocations import RevocationAuthenticator
 
-            lists = Revocations(inner, tls, lambda: None)
+            lists = RevocationAuthenticator(inner, tls, lambda: None)
             self._local, self.alarm = lists.why_refused, lists.alarm
 
     @property
@@ -57,7 +57,7 @@ class RevokedCertificates:
         why = self._local(certificate)
         for node in self._nodes:
             if node.revoked and not why:
-                from exchange.rpc.access.revocation_lists import why_refused
+                from exchange.rpc.access.tls.revocation_lists import why_refused
 
                 why = why_refused(certificate, node.revoked)
         return why

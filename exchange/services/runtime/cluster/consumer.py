@@ -7,14 +7,14 @@ import asyncio
 from exchange.client import AsyncClient, ClientError
 from exchange.feeds.refdata.records import Records
 from exchange.model.store.namespaces import CONSUMERS
-from exchange.services.runtime.cluster.cluster_link import log
+from exchange.services.runtime.cluster.connections import log
 
 PERIOD_S = 30.0
 STEP_EVENTS = 1000
 """A report is an event itself. Without a minimum step, an idle market's log would grow."""
 
 
-class Consumer:
+class PositionReporter:
     """Reports a service's position in the event stream, so that nodes do not prune past it.
 
     `seq` is the last event whose results are durable.

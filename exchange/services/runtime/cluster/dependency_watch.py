@@ -11,8 +11,8 @@ from contextlib import suppress
 from exchange.client import ClientError
 from exchange.files.disk_forecast import WARNING_DAYS, DiskForecast
 from exchange.model.venue.findings import Finding
-from exchange.services.runtime.cluster.cluster_link import ClusterLink
-from exchange.services.runtime.cluster.shard_logs import ShardLogs
+from exchange.services.runtime.cluster.connections import ClusterConnection
+from exchange.services.runtime.cluster.shard_logs import ShardConnections
 
 LOOK_S = 5.0
 DISK_RESERVE_BYTES = 128 << 20
@@ -24,7 +24,7 @@ class DependencyWatch:
     `alarms` has a text, or "", by name.
     """
 
-    def __init__(self, data_dir: str, logs: ShardLogs) -> None:
+    def __init__(self, data_dir: str, logs: ShardConnections) -> None:
         self.alarms: dict[str, str] = {}
         self.disk, self.free_bytes = DiskForecast(), 0
         self._data_dir, self._logs = data_dir, logs
@@ -59,7 +59,7 @@ class DependencyWatch:
         return f"{self._data_dir} has under {DISK_RESERVE_BYTES >> 20} MiB free; grow the volume"
 
 
-async def _unreached(link: ClusterLink) -> list[str]:
+async def _unreached(link: ClusterConnection) -> list[str]:
     """The voters that are in sync and answer the primary, but not this process."""
     if link.has_primary:
         with suppress(ClientError):  # the heartbeats report a cluster that does not answer

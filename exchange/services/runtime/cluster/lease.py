@@ -11,7 +11,7 @@ from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
 from exchange.client import ClientError
 from exchange.errors import NotServing
-from exchange.services.runtime.cluster.cluster_link import RETRY_S, ClusterLink
+from exchange.services.runtime.cluster.connections import RETRY_S, ClusterConnection
 from exchange.services.runtime.ipc.directory_lock import lease_holder
 
 RENEWALS = 8
@@ -24,7 +24,7 @@ REFUSED_S = 2.0
 class Lease:
     """The lease that lets only one copy of a service act. `version` is its fencing token."""
 
-    def __init__(self, link: ClusterLink, name: str) -> None:
+    def __init__(self, link: ClusterConnection, name: str) -> None:
         self.version = 0
         self._link, self._name = link, name
         self._interval_s = REFUSED_S

@@ -13,15 +13,15 @@ from exchange.engine.build import AUTO, build_engine
 from exchange.engine.port import Engine
 from exchange.errors import OperatorFault
 from exchange.feeds.refdata.directory import DIRECTORY_KINDS, Directory
-from exchange.feeds.refdata.directory_parts import MAGIC, Part, decode
+from exchange.feeds.refdata.directory_parts import MAGIC, DirectoryPart, decode
 from exchange.feeds.refdata.records import UnreadableRecord, forks, require_forks
 from exchange.model.store import histories
 from exchange.model.store.namespaces import HISTORIES
-from exchange.services.runtime.cluster.cluster_link import (
+from exchange.services.runtime.cluster.connections import (
     PRIMARY,
     RETRY_S,
     STANDBY,
-    ClusterLink,
+    ClusterConnection,
     log,
 )
 
@@ -32,7 +32,7 @@ QUIET_MS = 500
 SNAPSHOT_S = 120.0
 
 
-async def take_snapshot(link: ClusterLink) -> tuple[Engine, Position]:
+async def take_snapshot(link: ClusterConnection) -> tuple[Engine, Position]:
     """An engine in the market's current state, and the position at which events continue."""
     engine = await asyncio.to_thread(_restored, await _download(link, reference_only=False))
     return engine, Position(engine.next_event_seq - 1)
@@ -44,14 +44,14 @@ def _restored(snapshot: bytes) -> Engine:
     return engine
 
 
-def _directory_in(payload: bytes) -> tuple[int, list[Part]]:
+def _directory_in(payload: bytes) -> tuple[int, list[DirectoryPart]]:
     if payload.startswith(MAGIC):
         return decode(payload)
     engine = _restored(payload)  # from a node of an older release
-    return engine.next_event_seq - 1, [Part.of(engine)]
+    return engine.next_event_seq - 1, [DirectoryPart.of(engine)]
 
 
-async def _download(link: ClusterLink, *, reference_only: bool) -> bytes:
+async def _download(link: ClusterConnection, *, reference_only: bool) -> bytes:
     while True:
         for node in link.ranked(STANDBY):
             client = node.client.view()
@@ -81,7 +81,7 @@ class ReferenceData:
         on_edition: each is called when the edition has changed.
     """
 
-    def __init__(self, link: ClusterLink) -> None:
+    def __init__(self, link: ClusterConnection) -> None:
         self.directory = Directory()
         self.position = Position()
         self.forks: list[histories.Fork] = []

@@ -14,45 +14,47 @@ from exchange.cancellation import TaskGroup, cancel_until_done
 from exchange.errors import OperatorFault
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.store.namespaces import SYMBOLS
-from exchange.services.runtime.cluster.cluster_link import RETRY_S, ClusterLink
+from exchange.services.runtime.cluster.connections import RETRY_S, ClusterConnection
 from exchange.services.runtime.cluster.reference_data import ReferenceData
-from exchange.services.runtime.cluster.shared_stream import SharedStream
+from exchange.services.runtime.cluster.shared_stream import SharedEventStream
 from exchange.services.runtime.settings import Settings
 
 LOOK_S = 0.5
 
 
-class Log(NamedTuple):
+class ShardConnection(NamedTuple):
     """A service process's connection, reference data and event stream for one shard."""
 
     name: str
     number: int
-    link: ClusterLink
+    link: ClusterConnection
     reference: ReferenceData
-    stream: SharedStream
+    stream: SharedEventStream
 
 
-class ShardLogs:
+class ShardConnections:
     """A service process's connections to all shards, with the credentials of its own cluster.
 
     The other shards are there once opened.
     """
 
-    def __init__(self, settings: Settings, link: ClusterLink, reference: ReferenceData) -> None:
+    def __init__(
+        self, settings: Settings, link: ClusterConnection, reference: ReferenceData
+    ) -> None:
         self._settings, self._link, self._reference = settings, link, reference
-        self._stream = SharedStream(link)
-        self._others: list[Log] = []
-        self._opened: list[Log] = []
+        self._stream = SharedEventStream(link)
+        self._others: list[ShardConnection] = []
+        self._opened: list[ShardConnection] = []
         self._shared_seq = -1
         self.covering: list[str] = []
 
     @property
-    def own(self) -> Log:
+    def own(self) -> ShardConnection:
         """The cluster at the configured endpoints."""
         name = self._reference.directory.shards.own
-        return Log(name, 0, self._link, self._reference, self._stream)
+        return ShardConnection(name, 0, self._link, self._reference, self._stream)
 
-    def all(self) -> list[Log]:
+    def all(self) -> list[ShardConnection]:
         """By number."""
         return [self.own, *self._others]
 
@@ -111,19 +113,21 @@ class ShardLogs:
         entries = self._reference.directory.shards.entries().items()
         return [(name, one.number, tuple(one.endpoints)) for name, one in entries if one.number]
 
-    def _open(self, name: str, number: int, endpoints: tuple[str, ...]) -> Log:
+    def _open(self, name: str, number: int, endpoints: tuple[str, ...]) -> ShardConnection:
         settings = replace(self._settings, endpoints=endpoints)
-        link = ClusterLink(settings, self._link.instance, self._link.lock_id)
+        link = ClusterConnection(settings, self._link.instance, self._link.lock_id)
         link.covering = self.covering
-        self._opened.append(Log(name, number, link, ReferenceData(link), SharedStream(link)))
+        self._opened.append(
+            ShardConnection(name, number, link, ReferenceData(link), SharedEventStream(link))
+        )
         return self._opened[-1]
 
 
-def _is_settled(log: Log) -> bool:
+def _is_settled(log: ShardConnection) -> bool:
     return bool(log.reference.position.seq) or log.link.is_down
 
 
-async def _keep_current(log: Log) -> None:
+async def _keep_current(log: ShardConnection) -> None:
     async with TaskGroup() as tasks:
         for node in log.link.nodes:
             tasks.create_task(log.link.keep_reporting(node))

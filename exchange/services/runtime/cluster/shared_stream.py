@@ -23,7 +23,7 @@ from exchange.client import ClientError
 from exchange.client.feeds.events import EventCursor, Page, Position
 from exchange.model.batches.batch import EventBatch, having, raws_of
 from exchange.model.batches.event_scan import Kinds
-from exchange.services.runtime.cluster.cluster_link import STANDBY, ClusterLink, log
+from exchange.services.runtime.cluster.connections import STANDBY, ClusterConnection, log
 
 BUFFER_BYTES = 32 << 20
 PAGE_BYTES = 2 << 20
@@ -34,7 +34,7 @@ BATCH_BYTES = 400
 """The memory of a batch's Python objects."""
 
 
-class Chunk(NamedTuple):
+class BufferedPage(NamedTuple):
     """One buffered page of a process's shared event stream.
 
     `end` counts the bytes of the stream up to and including it.
@@ -44,7 +44,7 @@ class Chunk(NamedTuple):
     end: int
 
 
-class Reader:
+class StreamCursor:
     """One service's cursor on its process's shared event stream.
 
     `offset` is the `end` of the last chunk that it has taken.
@@ -71,17 +71,17 @@ class Reader:
                 timer.cancel()
 
 
-class SharedStream:
+class SharedEventStream:
     """One subscription to a log's events that all services of a process read.
 
     It buffers the newest events. Event loop thread only.
     """
 
-    def __init__(self, link: ClusterLink) -> None:
+    def __init__(self, link: ClusterConnection) -> None:
         self._link = link
-        self._readers: set[Reader] = set()
-        self._chunks: list[Chunk] = []
-        self._start = self._last = Chunk(Page([], Position()), 0)
+        self._readers: set[StreamCursor] = set()
+        self._chunks: list[BufferedPage] = []
+        self._start = self._last = BufferedPage(Page([], Position()), 0)
         self._task: asyncio.Task[None] | None = None
         self._options = (0, STANDBY)
         self._cursor = EventCursor(0, None, 0)
@@ -90,8 +90,8 @@ class SharedStream:
     async def pages(
         self, cursor: EventCursor, kinds: Kinds | None, linger_ms: int, prefer: str
     ) -> AsyncGenerator[Page, None]:
-        """As `ClusterLink.pages`. The batches are shared, and must not be changed."""
-        reader = Reader(cursor, kinds, linger_ms, prefer)
+        """As `ClusterConnection.pages`. The batches are shared, and must not be changed."""
+        reader = StreamCursor(cursor, kinds, linger_ms, prefer)
         while True:
             async with aclosing(self._link.pages(cursor, prefer)) as pages:
                 async for page in pages:
@@ -127,11 +127,11 @@ class SharedStream:
             cancel_until_done(task)
             await asyncio.wait([task])
 
-    def _hurry(self, reader: Reader) -> None:
+    def _hurry(self, reader: StreamCursor) -> None:
         reader.hurried.set()
         self._cursor.hurry(reader.cursor.awaited_seq)
 
-    def _may_join(self, reader: Reader) -> bool:
+    def _may_join(self, reader: StreamCursor) -> bool:
         seq, heard = reader.cursor.position.seq, self._link.latest.last_seq
         if seq == reader.left_at:
             return False
@@ -143,17 +143,17 @@ class SharedStream:
             seq, heard
         )
 
-    def _join(self, reader: Reader) -> None:
+    def _join(self, reader: StreamCursor) -> None:
         position = reader.cursor.position
         if not self._readers:
-            self._start = self._last = Chunk(Page([], position), 0)
+            self._start = self._last = BufferedPage(Page([], position), 0)
         read = bisect_right(self._chunks, position.seq, key=lambda chunk: chunk.page.position.seq)
         reader.offset = (self._chunks[read - 1] if read else self._start).end
         reader.cursor.on_hurry = partial(self._hurry, reader)
         self._readers.add(reader)
         self._adjust()
 
-    def _leave(self, reader: Reader) -> None:
+    def _leave(self, reader: StreamCursor) -> None:
         if reader in self._readers:
             self._readers.remove(reader)
             reader.wake.set()
@@ -175,7 +175,7 @@ class SharedStream:
         self._cursor.hurry(max((one.cursor.awaited_seq for one in self._readers), default=0))
         self._taken.set()
 
-    def _take(self, reader: Reader, *, is_aligned: bool) -> Page | None:
+    def _take(self, reader: StreamCursor, *, is_aligned: bool) -> Page | None:
         """The reader's next page; None until the stream has passed the position it joined at."""
         chunks, position = self._chunks, reader.cursor.position
         first = bisect_right(chunks, reader.offset, key=_end)
@@ -227,17 +227,17 @@ class SharedStream:
         size = sum(map(len, raws_of(page.batches))) + BATCH_BYTES * (len(page.batches) + 1)
         for reader in [one for one in self._readers if self._last.end - one.offset > BUFFER_BYTES]:
             self._leave(reader)
-        self._last = Chunk(page, self._last.end + size)
+        self._last = BufferedPage(page, self._last.end + size)
         self._chunks.append(self._last)
         slowest = min((one.offset for one in self._readers), default=0)
         # A little stays behind the slowest reader, for one that is about to join.
         if done := bisect_right(self._chunks, slowest - PAGE_BYTES, key=_end):
             gone = self._chunks[done - 1]
-            self._start = Chunk(Page([], gone.page.position), gone.end)
+            self._start = BufferedPage(Page([], gone.page.position), gone.end)
             del self._chunks[:done]
         for reader in sorted(self._readers, key=attrgetter("linger_ms")):  # live feeds run first
             reader.wake.set()
 
 
-def _end(chunk: Chunk) -> int:
+def _end(chunk: BufferedPage) -> int:
     return chunk.end

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.perpetual import PerpetualTerms
-from exchange.services.runtime.cluster.shard_logs import Log
+from exchange.services.runtime.cluster.shard_logs import ShardConnection
 
 _LOCAL_BITS = 24
 
@@ -33,7 +33,7 @@ class VenueDirectory(Directory):
     same on all shards.
     """
 
-    def __init__(self, logs: Sequence[Log]) -> None:
+    def __init__(self, logs: Sequence[ShardConnection]) -> None:
         vars(self).update(vars(logs[0].reference.directory))  # its tables change in place
         self._numbers = {log.name: log.number for log in logs}
         self._directories = {log.number: log.reference.directory for log in logs}

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from alembic.operations import Operations
 
 
-class Chunk(NamedTuple):
+class ColdChunk(NamedTuple):
     """Where some compressed rows are in cold storage: a catalog row without its search columns.
 
     A higher `id` is newer.
@@ -38,8 +38,8 @@ def catalog_of(service: str) -> sa.TableClause:
     """A service's catalog. The last chunk of each object has the `url` to which it was written."""
     return sa.table(
         f"{service}_cold",
-        *(sa.column(name, sa.BigInteger) for name in Chunk._fields[:4]),
-        *map(sa.column, (*Chunk._fields[4:], "list", "first_day", "last_day", "fingerprints")),
+        *(sa.column(name, sa.BigInteger) for name in ColdChunk._fields[:4]),
+        *map(sa.column, (*ColdChunk._fields[4:], "list", "first_day", "last_day", "fingerprints")),
         sa.column("url"),
     )
 

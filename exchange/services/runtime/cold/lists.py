@@ -22,8 +22,8 @@ import msgspec
 import sqlalchemy as sa
 from xxhash import xxh3_64_digest
 
-from exchange.services.runtime.cold.catalog import Chunk
-from exchange.services.runtime.cold.objects import Objects
+from exchange.services.runtime.cold.catalog import ColdChunk
+from exchange.services.runtime.cold.objects import ColdObjects
 
 Row = tuple[Any, ...]
 Group = tuple[int | str, ...]
@@ -40,16 +40,16 @@ _GROUPS = msgspec.msgpack.Decoder(dict[bytes, msgspec.Raw])
 _ROWS = msgspec.msgpack.Decoder(list[Row])
 
 
-class Cold(NamedTuple):
+class ColdStorage(NamedTuple):
     """The catalog and the S3 objects of the rows that a store has moved to cold storage."""
 
     catalog: sa.TableClause
-    objects: Objects
+    objects: ColdObjects
 
 
-def cold_of(db: sa.Connection) -> Cold | None:
+def cold_of(db: sa.Connection) -> ColdStorage | None:
     """None for a store that has moved nothing and is not going to."""
-    found: Cold | None = db.get_execution_options().get("cold")
+    found: ColdStorage | None = db.get_execution_options().get("cold")
     return found
 
 
@@ -66,7 +66,7 @@ class NewChunk(NamedTuple):
     fingerprints: bytes
 
 
-class Span(NamedTuple):
+class ColdRange(NamedTuple):
     """Which rows to read from cold storage, and in which direction. All bounds are inclusive."""
 
     low: int = -RANK_MAX
@@ -76,7 +76,7 @@ class Span(NamedTuple):
     last_day: str = ""
 
 
-class _List:
+class _ColdList:
     """Base class of the sorted lists of rows in cold storage.
 
     `width` columns identify a row. `day` is the place of its ISO date, if it has one.
@@ -94,16 +94,16 @@ class _List:
         marks = b"".join(_fingerprint(group) for group in groups if group)
         return NewChunk(bucket, low, high, data, self._name, min(days), max(days), marks)
 
-    def _select(self, cold: Cold, span: Span) -> sa.Select[Any]:
+    def _select(self, cold: ColdStorage, span: ColdRange) -> sa.Select[Any]:
         c = cold.catalog.c
-        query = sa.select(*(c[name] for name in Chunk._fields))
+        query = sa.select(*(c[name] for name in ColdChunk._fields))
         query = query.where(c.list == self._name, c.high >= span.low, c.low <= span.high)
         if span.first_day:
             query = query.where(c.last_day >= span.first_day)
         return query.where(c.first_day <= span.last_day) if span.last_day else query
 
     def _in_order(
-        self, db: sa.Connection, query: sa.Select[Any], span: Span
+        self, db: sa.Connection, query: sa.Select[Any], span: ColdRange
     ) -> Iterator[sa.Row[Any]]:
         """Chunks by bucket and by the end that a scan meets first, which is an index's order."""
         names = "bucket", *(("high", "low") if span.backwards else ("low", "high")), "id"
@@ -118,7 +118,7 @@ class _List:
             page = query.where(key < last if span.backwards else key > last)
             count = min(8 * count, _CHUNKS_AT_ONCE)
 
-    def _rows(self, content: bytes, groups: Collection[bytes], span: Span) -> Iterator[Row]:
+    def _rows(self, content: bytes, groups: Collection[bytes], span: ColdRange) -> Iterator[Row]:
         found, day = _GROUPS.decode(content), self._day
         rows = [row for one in found if one in groups for row in _ROWS.decode(found[one])]
         rows.sort(key=lambda row: row[: self._width], reverse=span.backwards)
@@ -130,10 +130,10 @@ class _List:
 
     def _merged(
         self,
-        cold: Cold,
-        chunks: Iterator[Chunk],
+        cold: ColdStorage,
+        chunks: Iterator[ColdChunk],
         groups: Collection[bytes],
-        span: Span,
+        span: ColdRange,
         local: Iterable[Row],
     ) -> Iterator[Row]:
         """A chunk is fetched only when the scan reaches it."""
@@ -162,7 +162,7 @@ class _List:
                 advance(source, age)
 
 
-class Ranked(_List):
+class RankedColdList(_ColdList):
     """A list of rows in cold storage that are found by their first column, the rank.
 
     The ranks of a chunk differ only in their lowest `bits`.
@@ -177,31 +177,33 @@ class Ranked(_List):
         for bucket, own in groupby(sorted(rows), lambda row: row[0] >> self._bits):
             yield self._chunk(bucket, {b"": list(own)})
 
-    def scan(self, db: sa.Connection, span: Span, local: Iterable[Row] = ()) -> Iterator[Row]:
+    def scan(self, db: sa.Connection, span: ColdRange, local: Iterable[Row] = ()) -> Iterator[Row]:
         """The moved rows in a span, merged with local ones in the same order."""
         if (cold := cold_of(db)) is None:
             return iter(local)
         near = cold.catalog.c.bucket.between(span.low >> self._bits, span.high >> self._bits)
-        chunks = map(Chunk._make, self._in_order(db, self._select(cold, span).where(near), span))
+        chunks = map(
+            ColdChunk._make, self._in_order(db, self._select(cold, span).where(near), span)
+        )
         return self._merged(cold, chunks, [b""], span, local)
 
     def load(self, db: sa.Connection, ranks: Collection[int]) -> dict[int, Row]:
         """The moved rows with these ranks, where a rank identifies a row."""
         if not ranks or (cold := cold_of(db)) is None:
             return {}
-        wanted, chunks = sorted(ranks), list[Chunk]()
+        wanted, chunks = sorted(ranks), list[ColdChunk]()
         buckets = sorted({rank >> self._bits for rank in wanted})
-        query = self._select(cold, Span(wanted[0], wanted[-1]))
+        query = self._select(cold, ColdRange(wanted[0], wanted[-1]))
         for at in range(0, len(buckets), _BUCKETS_AT_ONCE):
             near = cold.catalog.c.bucket.in_(buckets[at : at + _BUCKETS_AT_ONCE])
-            chunks += map(Chunk._make, db.execute(query.where(near)))
+            chunks += map(ColdChunk._make, db.execute(query.where(near)))
         chunks = sorted(one for one in chunks if wanted[bisect_left(wanted, one.low)] <= one.high)
         rows = (_ROWS.decode(_GROUPS.decode(one)[b""]) for one in cold.objects.read_all(chunks))
         asked = set(wanted)
         return {row[0]: row for row in chain.from_iterable(rows) if row[0] in asked}
 
 
-class Grouped(_List):
+class GroupedColdList(_ColdList):
     """A list of rows in cold storage that are found by a group, such as their account.
 
     Groups are hashed to buckets, of which a larger move has more. The catalog keeps four bytes of
@@ -229,9 +231,9 @@ class Grouped(_List):
         yield from (self._chunk(*part) for part in parts.items())
 
     def scan(
-        self, db: sa.Connection, groups: Iterable[Group], span: Span, local: Iterable[Row] = ()
+        self, db: sa.Connection, groups: Iterable[Group], span: ColdRange, local: Iterable[Row] = ()
     ) -> Iterator[Row]:
-        """As `Ranked.scan`, for the rows of some groups."""
+        """As `RankedColdList.scan`, for the rows of some groups."""
         if (cold := cold_of(db)) is None:
             return iter(local)
         names, marks = set(map(msgspec.msgpack.encode, groups)), defaultdict(set)
@@ -242,8 +244,8 @@ class Grouped(_List):
         return self._merged(cold, iter(chunks), names, span, local)
 
     def _having(
-        self, db: sa.Connection, cold: Cold, span: Span, bucket: int, marks: set[bytes]
-    ) -> Iterator[Chunk]:
+        self, db: sa.Connection, cold: ColdStorage, span: ColdRange, bucket: int, marks: set[bytes]
+    ) -> Iterator[ColdChunk]:
         """A bucket's chunks that have one of some fingerprints."""
         c = cold.catalog.c
         if not span.backwards:  # that index would be read from its start, even for today's rows
@@ -258,7 +260,7 @@ class Grouped(_List):
             query = query.where(sa.or_(*(find(c.fingerprints, one) > 0 for one in marks)))
         for row in self._in_order(db, query.add_columns(c.fingerprints), span):
             if not marks.isdisjoint(one for (one,) in _MARK.iter_unpack(row.fingerprints)):
-                yield Chunk._make(row[:-1])
+                yield ColdChunk._make(row[:-1])
 
 
 def _bucket(group: bytes, count: int) -> int:

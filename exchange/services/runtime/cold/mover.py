@@ -14,9 +14,14 @@ import sqlalchemy as sa
 
 from exchange.errors import OperatorFault
 from exchange.model.units import DAY_NS, NS_PER_S
-from exchange.services.runtime.cold.catalog import Chunk, catalog_of, create_catalog
-from exchange.services.runtime.cold.lists import Cold, NewChunk
-from exchange.services.runtime.cold.objects import CHECK_BUCKET, ColdUnavailable, Objects, digest_of
+from exchange.services.runtime.cold.catalog import ColdChunk, catalog_of, create_catalog
+from exchange.services.runtime.cold.lists import ColdStorage, NewChunk
+from exchange.services.runtime.cold.objects import (
+    CHECK_BUCKET,
+    ColdObjects,
+    ColdUnavailable,
+    digest_of,
+)
 from exchange.services.runtime.context import Context
 from exchange.services.runtime.state.bulk import expect_many_rows, insert
 from exchange.services.runtime.state.store import Store
@@ -47,7 +52,7 @@ async def detached(work: Callable[..., T], *args: Any) -> T:
     return await asyncio.wrap_future(result)
 
 
-class Mover:
+class ColdMover:
     """Moves one store's old rows to cold storage on S3, in the background."""
 
     def __init__(self, ctx: Context[Any], store: Store, *, moves: bool) -> None:
@@ -59,17 +64,17 @@ class Mover:
             if ctx.is_drill
             else "set cold_storage.url in services.toml to its former value"
         )
-        self.objects = Objects(ctx.name, self._config, absent)
+        self.objects = ColdObjects(ctx.name, self._config, absent)
         self._catalog = catalog_of(ctx.name)
 
     @classmethod
-    async def open(cls, ctx: Context[Any], store: Store, *, moves: bool = True) -> Mover:
+    async def open(cls, ctx: Context[Any], store: Store, *, moves: bool = True) -> ColdMover:
         """Let the store's transactions read moved rows. Call it before the store is rewound."""
         await store.extend([partial(create_catalog, ctx.name)])
         self = await asyncio.to_thread(cls, ctx, store, moves=moves)  # an S3 client is slow to make
         ctx.cleanup.callback(self.objects.close)
         if self._moves or await self.oldest():
-            store.engine.update_execution_options(cold=Cold(self._catalog, self.objects))
+            store.engine.update_execution_options(cold=ColdStorage(self._catalog, self.objects))
         return self
 
     async def start(self, sweep: Sweep) -> None:
@@ -81,11 +86,11 @@ class Mover:
         if self._moves:
             self._ctx.spawn(self._keep_moving(sweep))
 
-    async def oldest(self) -> Chunk | None:
+    async def oldest(self) -> ColdChunk | None:
         """The first chunk that was written."""
         c = self._catalog.c
-        query = sa.select(*(c[name] for name in Chunk._fields)).order_by(c.id).limit(1)
-        return next(map(Chunk._make, await self.store.rows(query)), None)
+        query = sa.select(*(c[name] for name in ColdChunk._fields)).order_by(c.id).limit(1)
+        return next(map(ColdChunk._make, await self.store.rows(query)), None)
 
     async def move(
         self, chunks: Iterable[NewChunk], delete: Callable[[sa.Connection], None]
@@ -114,12 +119,12 @@ class Mover:
     async def _require_earlier_objects(self) -> None:
         """Raise OperatorFault if the URL has changed without them: a typo would split the data."""
         c = self._catalog.c
-        query = sa.select(*(c[name] for name in Chunk._fields), c.url).order_by(c.id.desc())
+        query = sa.select(*(c[name] for name in ColdChunk._fields), c.url).order_by(c.id.desc())
         newest = next(iter(await self.store.rows(query.limit(1))), None)
         if newest is None or newest.url == self._url:
             return
         try:
-            for chunk in filter(None, (await self.oldest(), Chunk._make(newest[:-1]))):
+            for chunk in filter(None, (await self.oldest(), ColdChunk._make(newest[:-1]))):
                 await detached(self.objects.fetch, chunk)
         except ColdUnavailable as error:
             raise OperatorFault(

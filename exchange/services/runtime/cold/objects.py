@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from exchange.config.cold_config import ColdConfig
-from exchange.services.runtime.cold.catalog import Chunk
+from exchange.services.runtime.cold.catalog import ColdChunk
 from exchange.services.runtime.history.files import S3Files
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 
@@ -43,7 +43,7 @@ def digest_of(data: bytes) -> bytes:
     return hashlib.sha256(data).digest()[:16]
 
 
-class Objects:
+class ColdObjects:
     """Reads and writes a service's content-addressed objects in cold storage on S3.
 
     Writes raise OSError, and reads ColdUnavailable. `absent` says why there is no URL.
@@ -60,7 +60,7 @@ class Objects:
         self._cached_bytes = 0
         self._lock, self._closed = threading.Lock(), threading.Event()
         self._outage = ""
-        self._suspects: dict[bytes, Chunk] = {}
+        self._suspects: dict[bytes, ColdChunk] = {}
 
     def write(self, data: bytes) -> bytes:
         """Store an object and read it back. Returns its name."""
@@ -90,7 +90,7 @@ class Objects:
                 self._compare(name, start, part)
                 start += len(part)
 
-    def read(self, chunk: Chunk) -> bytes:
+    def read(self, chunk: ColdChunk) -> bytes:
         """A chunk's content."""
         with self._lock:
             if (content := self._cache.get(chunk.digest)) is not None:
@@ -107,7 +107,7 @@ class Objects:
                 self._cached_bytes -= len(self._cache.popitem(last=False)[1])
         return content
 
-    def fetch(self, chunk: Chunk) -> bytes:
+    def fetch(self, chunk: ColdChunk) -> bytes:
         """As `read`, but always from the bucket."""
         name, started = self._name(chunk.object), time.monotonic()
         try:
@@ -125,12 +125,12 @@ class Objects:
         self.suspect(chunk)
         raise ColdUnavailable(text)
 
-    def read_all(self, chunks: Sequence[Chunk]) -> Iterator[bytes]:
+    def read_all(self, chunks: Sequence[ColdChunk]) -> Iterator[bytes]:
         """As `read`, several at a time."""
         for at in range(0, len(chunks), 2 * READERS):
             yield from self._readers.map(self.read, chunks[at : at + 2 * READERS])
 
-    def suspect(self, chunk: Chunk) -> None:
+    def suspect(self, chunk: ColdChunk) -> None:
         """Have `check` read a chunk until that succeeds."""
         with self._lock:
             if len(self._suspects) < SUSPECTS_MAX:

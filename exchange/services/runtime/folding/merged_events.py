@@ -21,7 +21,7 @@ from exchange.client import OverloadedError, UnavailableError
 from exchange.client.feeds.events import Position
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import Kinds
-from exchange.services.runtime.cluster.cluster_link import RETRY_S
+from exchange.services.runtime.cluster.connections import RETRY_S
 from exchange.services.runtime.folding.merge_order import MergeOrder
 from exchange.services.runtime.shard import Shard
 
@@ -37,7 +37,7 @@ class MergedPage(NamedTuple):
     positions: dict[int, Position]
 
 
-class _Reader:
+class _ShardReader:
     """Reads and buffers one shard's events for the time-ordered merge of all shards."""
 
     def __init__(self, shard: Shard, after: Position, order: MergeOrder | None) -> None:
@@ -124,7 +124,7 @@ async def merged_events(
             async for page in pages:
                 yield MergedPage([(0, batch) for batch in page.batches], {0: page.position})
     news = asyncio.Event()
-    readers = [_Reader(shard, after[shard.number], order) for shard in shards]
+    readers = [_ShardReader(shard, after[shard.number], order) for shard in shards]
     tasks = [asyncio.create_task(reader.read(kinds, linger_ms, news)) for reader in readers]
     for task in tasks:
         task.add_done_callback(lambda _: news.set())
@@ -176,12 +176,15 @@ async def merged_events(
 
 
 async def _record_order(
-    readers: Sequence[_Reader], required: Mapping[int, int], order: MergeOrder, limit: Limit | None
+    readers: Sequence[_ShardReader],
+    required: Mapping[int, int],
+    order: MergeOrder,
+    limit: Limit | None,
 ) -> None:
     """When it returns, the log has every departure from the order of log times."""
     recorded = set[int]()
 
-    def is_missed(one: _Reader) -> bool:
+    def is_missed(one: _ShardReader) -> bool:
         is_awaited = one.received.seq < required.get(one.shard.number, 0)
         return one.shard.is_down and not is_awaited and one.shard.number not in recorded
 
@@ -199,7 +202,7 @@ async def _record_order(
 
 
 def _within_limits(
-    readers: Sequence[_Reader], order: MergeOrder, until_ns: int
+    readers: Sequence[_ShardReader], order: MergeOrder, until_ns: int
 ) -> tuple[int, Shard | None]:
     """How far the next page can go, and the shard whose limit ends it, if any."""
     awaited = None
@@ -214,7 +217,7 @@ def _within_limits(
 
 
 def _take(
-    readers: Sequence[_Reader], until_ns: int, order: MergeOrder | None
+    readers: Sequence[_ShardReader], until_ns: int, order: MergeOrder | None
 ) -> list[tuple[int, EventBatch]]:
     taken = list(heapq.merge(*(one.take(until_ns) for one in readers), key=itemgetter(0)))
     if order and taken:

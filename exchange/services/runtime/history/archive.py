@@ -22,7 +22,7 @@ from exchange.model.versions.stored_format import decode_stored
 from exchange.model.wire.codec import encode_event
 from exchange.schedule.moments import show_moment
 from exchange.services.runtime.history.event_planes import from_planes
-from exchange.services.runtime.history.files import Files, seq_of, time_of
+from exchange.services.runtime.history.files import HistoryFiles, seq_of, time_of
 from exchange.services.runtime.history.tables import from_parquet
 
 Progress = Callable[[Sequence[str]], Iterable[str]]
@@ -33,7 +33,7 @@ class NotStored(OperatorFault):
     """The history service's files do not cover a time or an event."""
 
 
-def read_table(files: Files, name: str) -> pa.Table:
+def read_table(files: HistoryFiles, name: str) -> pa.Table:
     """The content of a file; OperatorFault if it is damaged."""
     data = files.read(name)
     try:
@@ -57,10 +57,10 @@ def check_period(stored: Sequence[str], start_ns: int, end_ns: int) -> None:
     raise NotStored(f"{why}; available: {span}")
 
 
-class Archive:
+class HistoryArchive:
     """Reads the history service's stored events and market images, to rebuild a past market."""
 
-    def __init__(self, files: Files) -> None:
+    def __init__(self, files: HistoryFiles) -> None:
         self._files = files
         self.images, self.segments = files.names("images"), files.names("events")
 

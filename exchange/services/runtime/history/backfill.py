@@ -25,12 +25,12 @@ async def stored_pages(
         if any(one.name == "history" for one in await client.services()):
             raise  # it will be back
         return
-    from exchange.services.runtime.history.archive import Archive, NotStored
+    from exchange.services.runtime.history.archive import HistoryArchive, NotStored
 
     loop = asyncio.get_running_loop()
     files = ServedFiles(api, lambda call: asyncio.run_coroutine_threadsafe(call, loop).result())
     # From one event earlier, to see that the reader and the history are of the same market.
-    segments = (await asyncio.to_thread(Archive, files)).after(max(after.seq - 1, 0))
+    segments = (await asyncio.to_thread(HistoryArchive, files)).after(max(after.seq - 1, 0))
     while True:
         try:
             batches = await asyncio.to_thread(lambda: next(segments, None))

@@ -45,7 +45,7 @@ def overlapping(names: list[str], start_ns: int, end_ns: int) -> list[str]:
     return names[first : bisect_right(names, end_ns, key=time_of)]
 
 
-class Files(Protocol):
+class HistoryFiles(Protocol):
     """The interface for listing and reading the history service's files."""
 
     def names(self, table: str) -> list[str]:

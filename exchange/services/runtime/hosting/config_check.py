@@ -7,11 +7,11 @@ from exchange.config.address import is_loopback
 from exchange.config.node_config import check_metrics_listen
 from exchange.services.runtime.access import listeners
 from exchange.services.runtime.access.certificates import Certificates
-from exchange.services.runtime.cluster.cluster_link import client_tls
-from exchange.services.runtime.settings import Plan
+from exchange.services.runtime.cluster.connections import client_tls
+from exchange.services.runtime.settings import ProcessPlan
 
 
-def service_problems(plan: Plan) -> list[str]:
+def service_problems(plan: ProcessPlan) -> list[str]:
     """What would stop it from starting or raise an alarm at once. Also raises OperatorFault."""
     settings = plan.settings
     try:

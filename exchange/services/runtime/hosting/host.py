@@ -13,17 +13,17 @@ from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 from exchange.cancellation import cancel_until_done
 from exchange.errors import OperatorFault
 from exchange.rpc.access.access_gaps import GapMarker
-from exchange.services.runtime.access.authentication import Verifier
+from exchange.services.runtime.access.authentication import CredentialVerifier
 from exchange.services.runtime.access.certificates import Certificates
-from exchange.services.runtime.cluster.cluster_link import ClusterLink, log
+from exchange.services.runtime.cluster.connections import ClusterConnection, log
 from exchange.services.runtime.cluster.dependency_watch import DependencyWatch
 from exchange.services.runtime.cluster.reference_data import ReferenceData
-from exchange.services.runtime.cluster.shard_logs import ShardLogs
-from exchange.services.runtime.context import Shared
+from exchange.services.runtime.cluster.shard_logs import ShardConnections
+from exchange.services.runtime.context import ProcessResources
 from exchange.services.runtime.drill import require_own_cluster
-from exchange.services.runtime.hosting.runner import Runner
+from exchange.services.runtime.hosting.runner import ServiceRunner
 from exchange.services.runtime.ipc.directory_lock import DirectoryLock, lock_id, process_instance
-from exchange.services.runtime.settings import Plan
+from exchange.services.runtime.settings import ProcessPlan
 
 POLL_S = 0.01
 PATIENCE_S = 5.0
@@ -36,10 +36,10 @@ class ServiceHost:
     `await start()`, then `await stop()`, also after a failed start.
     """
 
-    shared: Shared
+    shared: ProcessResources
 
-    def __init__(self, plan: Plan) -> None:
-        self.runners: dict[str, Runner] = {}
+    def __init__(self, plan: ProcessPlan) -> None:
+        self.runners: dict[str, ServiceRunner] = {}
         self._plan = plan
         self._tasks: list[asyncio.Task[None]] = []
         self._cleanup = AsyncExitStack()
@@ -54,11 +54,11 @@ class ServiceHost:
             lock = await asyncio.to_thread(DirectoryLock, Path(settings.data_dir))
             self._cleanup.callback(lock.close)
             instance = lock.instance
-        link = ClusterLink(settings, instance, lock_id(Path(settings.data_dir), instance))
+        link = ClusterConnection(settings, instance, lock_id(Path(settings.data_dir), instance))
         self._cleanup.push_async_callback(link.close)
         reference = ReferenceData(link)
-        verifier = Verifier(link, reference, settings.tls)
-        logs = ShardLogs(settings, link, reference)
+        verifier = CredentialVerifier(link, reference, settings.tls)
+        logs = ShardConnections(settings, link, reference)
         self._cleanup.push_async_callback(logs.close)
         traces = None
         if settings.tracing.endpoint:
@@ -68,7 +68,7 @@ class ServiceHost:
             self._cleanup.push_async_callback(asyncio.to_thread, traces.close)
         certificates = Certificates(settings, link.tls)
         watch = DependencyWatch(settings.data_dir, logs)
-        self.shared = Shared(
+        self.shared = ProcessResources(
             self._plan, link, reference, verifier, logs, certificates, watch, traces
         )
         link.statuses = self.statuses
@@ -91,7 +91,7 @@ class ServiceHost:
             else:
                 self._cleanup.callback((await serve_monitoring(self.shared, self.runners)).close)
         for name in self._plan.services:
-            self.runners[name] = Runner(name, self.shared)
+            self.runners[name] = ServiceRunner(name, self.shared)
             self._mark_gaps(name)
 
     async def settle(self, timeout_s: float) -> None:
@@ -172,7 +172,7 @@ class ServiceHost:
             await runner.reporter.flush()
 
 
-async def _until_connected(link: ClusterLink) -> None:
+async def _until_connected(link: ClusterConnection) -> None:
     warn_at = time.monotonic() + PATIENCE_S
     while not link.latest.auth_mode:
         is_late = time.monotonic() > warn_at

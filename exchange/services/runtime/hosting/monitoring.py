@@ -13,16 +13,16 @@ from prometheus_client.registry import Collector
 
 from exchange.feeds.readers.lag import lag_events
 from exchange.rpc.scrape import serve_metrics
-from exchange.services.runtime.context import Shared
-from exchange.services.runtime.hosting.runner import Runner
-from exchange.services.runtime.settings import Placement
+from exchange.services.runtime.context import ProcessResources
+from exchange.services.runtime.hosting.runner import ServiceRunner
+from exchange.services.runtime.settings import ProcessPlacement
 
 POST_S = 1.0
 STALE_S = 10.0
 HEALTHY = "lockstep_service_healthy"
 
 
-class Post(msgspec.Struct, frozen=True):
+class ProcessMetrics(msgspec.Struct, frozen=True):
     """One service process's metrics and readiness, as shared with the process that serves them.
 
     A family is its name, help, type and samples.
@@ -42,7 +42,7 @@ class Post(msgspec.Struct, frozen=True):
 class HostCollector(Collector):
     """A Prometheus collector of each service's health, lag and own metrics, by `service` label."""
 
-    def __init__(self, shared: Shared, runners: Mapping[str, Runner]) -> None:
+    def __init__(self, shared: ProcessResources, runners: Mapping[str, ServiceRunner]) -> None:
         self._shared, self._runners = shared, runners
 
     def collect(self) -> Iterator[Metric]:
@@ -82,7 +82,7 @@ class HostCollector(Collector):
         runners = self._runners.items() if self._shared.link.connected else ()
         return [name for name, runner in runners if runner.is_ready]
 
-    def post(self, placement: Placement) -> Post:
+    def post(self, placement: ProcessPlacement) -> ProcessMetrics:
         """The present state. Series that other processes have too get a `process` label."""
         families = []
         for one in self.collect():
@@ -90,13 +90,13 @@ class HostCollector(Collector):
             more = {"process": placement.role} if is_common else {}
             samples = [(each.name, each.labels | more, float(each.value)) for each in one.samples]
             families.append((one.name, one.documentation, one.type, samples))
-        return Post(time.monotonic(), self.is_ready(), families, self.ready())
+        return ProcessMetrics(time.monotonic(), self.is_ready(), families, self.ready())
 
 
 class MergingCollector(Collector):
     """A Prometheus collector that merges this process's metrics with those of its siblings."""
 
-    def __init__(self, own: HostCollector, placement: Placement) -> None:
+    def __init__(self, own: HostCollector, placement: ProcessPlacement) -> None:
         self._own, self._placement = own, placement
 
     def collect(self) -> Iterator[Metric]:
@@ -118,14 +118,20 @@ class MergingCollector(Collector):
         """The services that are ready in any process."""
         return self._own.ready() + [x for one in self._others() if one.is_fresh for x in one.ready]
 
-    def _others(self) -> Iterator[Post]:
+    def _others(self) -> Iterator[ProcessMetrics]:
         for role, board in self._placement.boards.items():
             if role != self._placement.role:
                 raw = board.read()
-                yield msgspec.msgpack.decode(raw, type=Post) if raw else Post(0, False, [])  # noqa: FBT003
+                yield (
+                    msgspec.msgpack.decode(raw, type=ProcessMetrics)
+                    if raw
+                    else ProcessMetrics(0, False, [])
+                )  # noqa: FBT003
 
 
-async def keep_posting(shared: Shared, runners: Mapping[str, Runner], placement: Placement) -> None:
+async def keep_posting(
+    shared: ProcessResources, runners: Mapping[str, ServiceRunner], placement: ProcessPlacement
+) -> None:
     """Hand this process's state to the one that listens, until cancelled."""
     collector, board = HostCollector(shared, runners), placement.boards[placement.role]
     while True:
@@ -133,7 +139,9 @@ async def keep_posting(shared: Shared, runners: Mapping[str, Runner], placement:
         await asyncio.sleep(POST_S)
 
 
-async def serve_monitoring(shared: Shared, runners: Mapping[str, Runner]) -> asyncio.Server:
+async def serve_monitoring(
+    shared: ProcessResources, runners: Mapping[str, ServiceRunner]
+) -> asyncio.Server:
     """Listen on `metrics_listen`."""
     settings, placement, registry = shared.plan.settings, shared.plan.placement, CollectorRegistry()
     own = HostCollector(shared, runners)

@@ -19,10 +19,10 @@ import uvloop
 from exchange.cancellation import cancel_until_done, leaving_no_tasks
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
-from exchange.rpc.access.open_files import raise_open_files
-from exchange.services.runtime.cluster.cluster_link import log
+from exchange.rpc.access.call_limits.open_files import raise_open_files
+from exchange.services.runtime.cluster.connections import log
 from exchange.services.runtime.hosting.host import ServiceHost
-from exchange.services.runtime.settings import Plan
+from exchange.services.runtime.settings import ProcessPlan
 from exchange.services.runtime.state.rewinding import OtherLog
 from exchange.services.runtime.state.store_errors import CannotOpenStore
 
@@ -31,7 +31,7 @@ WATCH_S = 1.0
 STOP_S = 20.0
 
 
-class Started(msgspec.Struct, frozen=True):
+class StartupReport(msgspec.Struct, frozen=True):
     """The state of one process's services after their first start.
 
     Attributes:
@@ -84,7 +84,11 @@ class EndpointsFile:
 
 
 def serve(
-    plan: Plan, endpoints_file: Path, on_ready: Callable[[list[str]], None], *, supervised: bool
+    plan: ProcessPlan,
+    endpoints_file: Path,
+    on_ready: Callable[[list[str]], None],
+    *,
+    supervised: bool,
 ) -> None:
     """Run services until SIGINT or SIGTERM. Raises OperatorFault and ClientError.
 
@@ -99,7 +103,9 @@ def serve(
 
 
 def run_host(
-    plan: Plan, work: Callable[[ServiceHost], Coroutine[Any, Any, None]], lifeline: int | None
+    plan: ProcessPlan,
+    work: Callable[[ServiceHost], Coroutine[Any, Any, None]],
+    lifeline: int | None,
 ) -> None:
     """Run `work` until SIGINT, SIGTERM or the end of the file `lifeline`; then stop the host."""
 
@@ -135,14 +141,14 @@ async def stop_in_time(host: ServiceHost) -> None:
     os._exit(1)
 
 
-async def start(host: ServiceHost) -> Started:
+async def start(host: ServiceHost) -> StartupReport:
     """Start the services, and wait until they run or have failed."""
     await host.start()
     await host.settle(SETTLE_S)
     gc.freeze()
     gc.set_threshold(20_000)  # at the default of 700, requests in flight are scanned over and over
     any_runs = any(runner.error is None for runner in host.runners.values())
-    started = Started(list(host.runners), any_runs, [], [], [])
+    started = StartupReport(list(host.runners), any_runs, [], [], [])
     for name, runner in host.runners.items():
         if isinstance(runner.error, CannotOpenStore):
             started.store_faults.append(f"{name}: {runner.error}")
@@ -155,7 +161,7 @@ async def start(host: ServiceHost) -> Started:
 
 
 def describe(
-    processes: Sequence[Started], endpoints: Mapping[str, str], *, supervised: bool
+    processes: Sequence[StartupReport], endpoints: Mapping[str, str], *, supervised: bool
 ) -> list[str]:
     """The lines to print. Unless `supervised`, raises OperatorFault if waiting would not help."""
     faults = [text for one in processes for text in one.faults]

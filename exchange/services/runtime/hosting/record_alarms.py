@@ -7,7 +7,7 @@ from typing import Any
 
 from exchange.feeds.refdata.records import alarm_text
 from exchange.model.store import namespaces as ns
-from exchange.rpc.access.kyc_status import POLICY_KEY
+from exchange.rpc.access.accounts.kyc_status import POLICY_KEY
 from exchange.services.runtime.context import Context
 
 _IDENTITY = ns.USERS, ns.KEYS, ns.SESSIONS, ns.INVITATIONS, ns.APPROVALS, ns.GATES

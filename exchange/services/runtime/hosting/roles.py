@@ -26,7 +26,7 @@ ITCH_CORES = 8
 MAIN = "main"
 
 
-class Role(NamedTuple):
+class ProcessRole(NamedTuple):
     """A group of services that share one operating system process, and its priority."""
 
     name: str
@@ -36,7 +36,7 @@ class Role(NamedTuple):
 
 def assign_roles(
     services: Collection[str], cores: int, *, web_processes: int = 1, consumer_processes: int = 0
-) -> list[Role]:
+) -> list[ProcessRole]:
     """The processes for some services. `consumer_processes` 0 means one per two cores."""
 
     def chosen(names: Collection[str]) -> tuple[str, ...]:
@@ -49,13 +49,16 @@ def assign_roles(
     count = consumer_processes or min(max(cores // 2, 1), CONSUMER_PROCESSES_MAX)
     others = tuple(name for name in services if name not in apart)
     roles = [
-        Role(MAIN, others),
-        Role("feeds", feeds),
-        Role("itch", itch),
-        Role("orders", orders),
-        Role("fix", chosen(["fix"])),
-        Role("consolidator", chosen(["consolidator"])),
-        *(Role(f"web{n + 1}", chosen(["web"])) for n in range(web_processes)),
-        *(Role(f"consumers{n + 1}", consumers[n::count], CONSUMER_NICE) for n in range(count)),
+        ProcessRole(MAIN, others),
+        ProcessRole("feeds", feeds),
+        ProcessRole("itch", itch),
+        ProcessRole("orders", orders),
+        ProcessRole("fix", chosen(["fix"])),
+        ProcessRole("consolidator", chosen(["consolidator"])),
+        *(ProcessRole(f"web{n + 1}", chosen(["web"])) for n in range(web_processes)),
+        *(
+            ProcessRole(f"consumers{n + 1}", consumers[n::count], CONSUMER_NICE)
+            for n in range(count)
+        ),
     ]
     return [role for role in roles if role.services]

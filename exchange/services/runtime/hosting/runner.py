@@ -18,7 +18,7 @@ from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.store.namespaces import REBUILDS
 from exchange.redaction import describe
 from exchange.services.runtime.access.access_events import AccessReporter
-from exchange.services.runtime.context import Context, Shared
+from exchange.services.runtime.context import Context, ProcessResources
 from exchange.services.runtime.drill import NOTICE as DRILL_NOTICE
 from exchange.services.runtime.edition_defaults import config_under, overrides_of
 from exchange.services.runtime.hosting.checkpoint_rewind import rewind_checkpoint
@@ -43,7 +43,7 @@ SLOW_WRITE_TIMEOUTS, STALLED_TIMEOUTS = 1 / 3, 4
 """In multiples of `database_timeout_s`."""
 
 
-class Runner:
+class ServiceRunner:
     """Runs one service, restarts it after a failure, and reports its health.
 
     Attributes:
@@ -51,7 +51,7 @@ class Runner:
         error: why the last failed run ended.
     """
 
-    def __init__(self, name: str, shared: Shared) -> None:
+    def __init__(self, name: str, shared: ProcessResources) -> None:
         self.name = name
         self.reporter = AccessReporter(shared.link, name)
         self.context: Context[Any] = Context(name, shared, self.reporter.log)

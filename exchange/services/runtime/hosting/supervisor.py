@@ -22,21 +22,21 @@ import msgspec
 
 from exchange.client.transport.backoff import Backoff
 from exchange.errors import OperatorFault
-from exchange.services.runtime.cluster.cluster_link import log
+from exchange.services.runtime.cluster.connections import log
 from exchange.services.runtime.hosting.process import (
     STOP_S,
     WATCH_S,
     EndpointsFile,
-    Started,
+    StartupReport,
     describe,
 )
-from exchange.services.runtime.hosting.roles import Role, assign_roles
+from exchange.services.runtime.hosting.roles import ProcessRole, assign_roles
 from exchange.services.runtime.hosting.runner import BACKOFF_S_FIRST, BACKOFF_S_MAX
-from exchange.services.runtime.hosting.worker import STOP_SIGNALS, Report, run_worker
-from exchange.services.runtime.ipc.copies import Copies
+from exchange.services.runtime.hosting.worker import STOP_SIGNALS, WorkerStatus, run_worker
+from exchange.services.runtime.ipc.copies import SharedListener
 from exchange.services.runtime.ipc.directory_lock import DirectoryLock
 from exchange.services.runtime.ipc.shared_memory import SharedMemory
-from exchange.services.runtime.settings import Placement, Plan
+from exchange.services.runtime.settings import ProcessPlacement, ProcessPlan
 from storage.platform import usable_cores
 
 KILL_S = STOP_S + 2
@@ -49,30 +49,30 @@ PRELOADED = {
 """Modules that several roles load, by the dependency that says so."""
 
 
-class Child:
+class RoleProcess:
     """A supervised child process that runs the services of one role.
 
     `pid` is 0 while it waits for `start_at`.
     """
 
-    def __init__(self, role: Role, copy: int) -> None:
+    def __init__(self, role: ProcessRole, copy: int) -> None:
         self.role, self.copy = role, copy
         self.pid = 0
         self.start_at = 0.0
         self.channel: socket.socket | None = None
         self.unread = b""
-        self.started: Started | None = None
+        self.started: StartupReport | None = None
         self.fault = ""
         self.backoff = Backoff(BACKOFF_S_FIRST, BACKOFF_S_MAX)
 
 
-class Supervisor:
+class RoleSupervisor:
     """The parent process that forks one process per role of services, and restarts them.
 
     `run` has the arguments and errors of `process.serve`.
     """
 
-    def __init__(self, plan: Plan, stack: ExitStack) -> None:
+    def __init__(self, plan: ProcessPlan, stack: ExitStack) -> None:
         settings = plan.settings
         web_processes = plan.web_processes
         roles = assign_roles(
@@ -85,8 +85,10 @@ class Supervisor:
         self._lock = DirectoryLock(Path(settings.data_dir))
         stack.callback(self._lock.close)
         webs = [role for role in roles if "web" in role.services]
-        self._children = [Child(role, webs.index(role) if role in webs else -1) for role in roles]
-        self._copies = Copies(web_processes) if web_processes > 1 else None
+        self._children = [
+            RoleProcess(role, webs.index(role) if role in webs else -1) for role in roles
+        ]
+        self._copies = SharedListener(web_processes) if web_processes > 1 else None
         self._boards = {
             one.name: SharedMemory(BOARD_BYTES) for one in roles if settings.metrics_listen
         }
@@ -141,7 +143,7 @@ class Supervisor:
         gc.freeze()  # a collection in a child would write to every shared page
         gc.enable()
 
-    def _fork(self, child: Child) -> None:
+    def _fork(self, child: RoleProcess) -> None:
         ours, theirs = socket.socketpair()
         parent = os.getpid()
         signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)  # until the child has its handlers
@@ -162,11 +164,11 @@ class Supervisor:
             theirs.close()
             signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
 
-    def _plan_of(self, child: Child) -> Plan:
+    def _plan_of(self, child: RoleProcess) -> ProcessPlan:
         plan, copies = self._plan, self._copies if child.copy >= 0 else None
         if copies:
             copies.counts.column = child.copy
-        placement = Placement(
+        placement = ProcessPlacement(
             self._lock.instance,
             child.role.name,
             child is self._children[0],
@@ -189,10 +191,10 @@ class Supervisor:
             else:
                 self._reap(key.data)
 
-    def _read(self, child: Child, data: bytes) -> None:
+    def _read(self, child: RoleProcess, data: bytes) -> None:
         *lines, child.unread = (child.unread + data).split(b"\n")
         for line in lines:
-            report = msgspec.json.decode(line, type=Report)
+            report = msgspec.json.decode(line, type=WorkerStatus)
             child.fault = report.fault
             if report.started:
                 child.started = report.started
@@ -200,7 +202,7 @@ class Supervisor:
             merged = self._endpoints | report.endpoints
             self._endpoints = {key: to for key, to in merged.items() if to}
 
-    def _reap(self, child: Child) -> None:
+    def _reap(self, child: RoleProcess) -> None:
         """Its channel closes only when the process exits."""
         if child.channel:
             self._selector.unregister(child.channel)
@@ -212,7 +214,7 @@ class Supervisor:
         how = f"exited with status {code}" if code >= 0 else f"was killed by signal {-code}"
         self._ended(child, how, is_fault=code > 0)
 
-    def _ended(self, child: Child, how: str, *, is_fault: bool) -> None:
+    def _ended(self, child: RoleProcess, how: str, *, is_fault: bool) -> None:
         if self._is_stopping:
             return
         text = child.fault or f"the process of {', '.join(child.role.services)} {how}"
@@ -238,8 +240,14 @@ class Supervisor:
 
 
 def supervise(
-    plan: Plan, endpoints_file: Path, on_ready: Callable[[list[str]], None], *, supervised: bool
+    plan: ProcessPlan,
+    endpoints_file: Path,
+    on_ready: Callable[[list[str]], None],
+    *,
+    supervised: bool,
 ) -> None:
     """As `process.serve`, with one process per role."""
     with ExitStack() as stack:
-        Supervisor(plan, stack).run(EndpointsFile(endpoints_file), on_ready, supervised=supervised)
+        RoleSupervisor(plan, stack).run(
+            EndpointsFile(endpoints_file), on_ready, supervised=supervised
+        )

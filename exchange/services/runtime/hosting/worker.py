@@ -11,17 +11,17 @@ import msgspec
 
 from exchange.client import ClientError
 from exchange.errors import OperatorFault
-from exchange.services.runtime.cluster.cluster_link import log
+from exchange.services.runtime.cluster.connections import log
 from exchange.services.runtime.hosting.host import ServiceHost
-from exchange.services.runtime.hosting.process import WATCH_S, Started, run_host, start
-from exchange.services.runtime.hosting.roles import Role
-from exchange.services.runtime.settings import Plan
+from exchange.services.runtime.hosting.process import WATCH_S, StartupReport, run_host, start
+from exchange.services.runtime.hosting.roles import ProcessRole
+from exchange.services.runtime.settings import ProcessPlan
 from storage.platform import die_with_parent, lower_priority, name_process
 
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 
 
-class Report(msgspec.Struct, frozen=True):
+class WorkerStatus(msgspec.Struct, frozen=True):
     """A status line from a forked service process to its supervisor.
 
     Attributes:
@@ -31,24 +31,26 @@ class Report(msgspec.Struct, frozen=True):
     """
 
     endpoints: dict[str, str] = {}
-    started: Started | None = None
+    started: StartupReport | None = None
     fault: str = ""
 
 
-def run_worker(plan: Plan, role: Role, channel: socket.socket, parent: int) -> NoReturn:
+def run_worker(
+    plan: ProcessPlan, role: ProcessRole, channel: socket.socket, parent: int
+) -> NoReturn:
     """Serve until SIGINT, SIGTERM or the parent's end, then exit. Call it right after the fork."""
 
-    def send(report: Report) -> None:
+    def send(report: WorkerStatus) -> None:
         channel.sendall(msgspec.json.encode(report) + b"\n")
 
     async def work(host: ServiceHost) -> None:
         started = await start(host)
-        send(Report(reported := host.endpoints, started))
+        send(WorkerStatus(reported := host.endpoints, started))
         while True:
             await host.watch(WATCH_S)
             if (now := host.endpoints) != reported:
                 both = dict.fromkeys(reported, "") | now
-                send(Report({key: to for key, to in both.items() if to != reported.get(key)}))
+                send(WorkerStatus({key: to for key, to in both.items() if to != reported.get(key)}))
                 reported = now
 
     code = 1
@@ -64,7 +66,7 @@ def run_worker(plan: Plan, role: Role, channel: socket.socket, parent: int) -> N
         run_host(plan, work, channel.fileno())
         code = 0
     except (OperatorFault, ClientError) as error:
-        send(Report(fault=str(error)))
+        send(WorkerStatus(fault=str(error)))
     except BaseException:  # outermost: it must not unwind into the parent's stack
         log.exception("process %s failed", role.name)
     finally:

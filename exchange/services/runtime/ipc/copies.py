@@ -8,7 +8,7 @@ from collections.abc import Callable
 from exchange.services.runtime.ipc.shared_memory import SharedBuckets, SharedCounts, SharedMemory
 
 
-class Copies:
+class SharedListener:
     """The listening port and limit counters that the forked processes of one service share.
 
     Created before the fork. `counts.column` is the number of the present process, from 0.

@@ -50,7 +50,7 @@ class SharedMemory:
         self._file.close()
 
 
-class _Table(SharedMemory):
+class _SharedTable(SharedMemory):
     """A hash table of 64-bit numbers in shared memory, for limits across processes.
 
     Forks share the seed of `hash`, which callers cannot know.
@@ -75,7 +75,7 @@ class _Table(SharedMemory):
         return cells[starts[0] + 1 : starts[0] + width]
 
 
-class SharedBuckets(_Table):
+class SharedBuckets(_SharedTable):
     """Rate-limiting token buckets by key, shared by several processes.
 
     Each is stored as the time at which it is full again.
@@ -102,7 +102,7 @@ class SharedBuckets(_Table):
             return (self._row(key, lambda other: other[0] <= now)[0] - now) / 1e9
 
 
-class Counts:
+class UsageCounts:
     """Counts how many of a limited resource, such as connections, each key uses in one process."""
 
     def __init__(self) -> None:
@@ -122,7 +122,7 @@ class Counts:
             del self._used[key]
 
 
-class SharedCounts(_Table, Counts):
+class SharedCounts(_SharedTable, UsageCounts):
     """Counts how many of a limited resource each key uses, over several processes.
 
     Each process has a column, which it selects after the fork.

@@ -19,10 +19,10 @@ from exchange.client.transport.endpoints import first_outside, parse_endpoints
 from exchange.config.address import join_address, parse_address
 from exchange.errors import OperatorFault
 from exchange.protocols.fix.codec import FIX44
-from exchange.protocols.fix.connection import Connection
+from exchange.protocols.fix.connection import FixConnection
 from exchange.protocols.fix.initiator import connect
 from exchange.protocols.fix.journal import MemoryJournal
-from exchange.protocols.fix.session import Session, SessionId
+from exchange.protocols.fix.session import FixSession, SessionId
 from exchange.redaction import conceal
 
 ANSWER_S = 5.0
@@ -30,7 +30,7 @@ PUBLIC = "public"
 """As a ccxt address: the exchange's own hosts."""
 
 
-class Access(Protocol):
+class OutsideVenueSettings(Protocol):
     """The settings that say where an outside exchange is and who we are there."""
 
     name: str
@@ -48,7 +48,7 @@ class OutsideVenue:
     Checked settings and credentials. Nothing is connected until a client is used.
     """
 
-    def __init__(self, config: Access, token: str, roots: str) -> None:
+    def __init__(self, config: OutsideVenueSettings, token: str, roots: str) -> None:
         self.config, self.token, self._roots = config, token, roots
         self.tls = ssl.create_default_context(cadata=roots) if roots else None
         self.ccxt: Any = None
@@ -87,12 +87,12 @@ class OutsideVenue:
             units="raw",
         )
 
-    def fix_session(self, usual_sender: str, kind: type[Session] = Session) -> Any:
+    def fix_session(self, usual_sender: str, kind: type[FixSession] = FixSession) -> Any:
         """A FIX 4.4 session that keeps no sequence numbers between logons."""
         identity = SessionId(FIX44, self.config.member or usual_sender, self.config.target_comp_id)
         return kind(identity, MemoryJournal(), time.time)
 
-    async def fix_logon(self, session: Session, heartbeat_s: int) -> Connection:
+    async def fix_logon(self, session: FixSession, heartbeat_s: int) -> FixConnection:
         """Connect and log on. Raises OSError."""
         user, _, password = self.token.partition(":")
         session.logon((553, user), (554, password), heartbeat_s=heartbeat_s, reset=True)

@@ -14,12 +14,14 @@ from exchange.services.runtime import Context, Shard
 from exchange.services.runtime.history.files import ServedFiles, history_api, seq_of
 
 if TYPE_CHECKING:
-    from exchange.services.runtime.history.archive import Archive
+    from exchange.services.runtime.history.archive import HistoryArchive
 
 T = TypeVar("T")
 
 
-async def with_archive(ctx: Context[Any] | Shard, until_ns: int, work: Callable[[Archive], T]) -> T:
+async def with_archive(
+    ctx: Context[Any] | Shard, until_ns: int, work: Callable[[HistoryArchive], T]
+) -> T:
     """Run `work` on a thread, with a history that is complete up to a time or to now.
 
     Raises ClientFault if the history is unreachable, behind or incomplete.
@@ -33,9 +35,9 @@ async def with_archive(ctx: Context[Any] | Shard, until_ns: int, work: Callable[
         return asyncio.run_coroutine_threadsafe(request, loop).result()
 
     def run(files: ServedFiles, last_seq: int) -> T:
-        from exchange.services.runtime.history.archive import Archive
+        from exchange.services.runtime.history.archive import HistoryArchive
 
-        archive = Archive(files)
+        archive = HistoryArchive(files)
         newest = archive.after(seq_of(archive.segments[-1]) - 1) if archive.segments else ()
         heads = (batches[-1].head for batches in newest)
         if not any(head.last_seq >= last_seq or head.ts_ns > until_ns for head in heads):

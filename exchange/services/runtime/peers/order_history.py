@@ -33,7 +33,7 @@ NOT_RUNNING = (
 
 
 @dataclass
-class _Found:
+class _ServiceLocation:
     """A gateway's cache of whether the orders service exists, and where.
 
     Once seen, the service is expected for good: its absence must not read as "no such order".
@@ -44,7 +44,7 @@ class _Found:
     fresh_until: float = 0.0
 
 
-_FOUND: WeakKeyDictionary[Context[Any], _Found] = WeakKeyDictionary()
+_FOUND: WeakKeyDictionary[Context[Any], _ServiceLocation] = WeakKeyDictionary()
 
 
 class OrderHistory:
@@ -55,7 +55,7 @@ class OrderHistory:
 
     def __init__(self, ctx: Context[Any], client: AsyncClient) -> None:
         self._ctx, self._client = ctx, client
-        self._found = _FOUND.setdefault(ctx, _Found())
+        self._found = _FOUND.setdefault(ctx, _ServiceLocation())
 
     async def exists(self) -> bool:
         """Whether the venue runs the service, even if it is down just now."""

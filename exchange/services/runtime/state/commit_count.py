@@ -33,7 +33,7 @@ _DELETE = sa.text("DELETE FROM service_state WHERE service = :row")
 _INSERT = sa.text("INSERT INTO service_state VALUES (:row, 0, :seq, 0)")
 
 
-class Count(msgspec.Struct, frozen=True):
+class WriterCommits(msgspec.Struct, frozen=True):
     """How many commits one writer has made to a service's database, to detect lost ones.
 
     `store` is another for a new database, `cluster` after a restore.
@@ -50,7 +50,7 @@ class Count(msgspec.Struct, frozen=True):
     moves: int = 0
 
 
-class Writer(NamedTuple):
+class StoreWriter(NamedTuple):
     """The identity of the process that commits to a service's database, and the store's kind.
 
     Attributes:
@@ -69,7 +69,7 @@ class Writer(NamedTuple):
     store_moves: bool = False
 
 
-class Loss(Enum):
+class CommitLoss(Enum):
     """Why a store lacks commits that its service has made."""
 
     WENT_BACK = auto()
@@ -81,7 +81,7 @@ class Loss(Enum):
     @property
     def is_alarming(self) -> bool:
         """False for the documented ways to start with an empty or older store."""
-        return self in {Loss.WENT_BACK, Loss.EMPTIED}
+        return self in {CommitLoss.WENT_BACK, CommitLoss.EMPTIED}
 
 
 def is_missing_table(error: BaseException) -> bool:
@@ -101,7 +101,7 @@ class CommitCount:
             compares the two itself. Setting it takes no system call. A loss clears it.
     """
 
-    def __init__(self, service: str, writer: Writer, path: Path) -> None:
+    def __init__(self, service: str, writer: StoreWriter, path: Path) -> None:
         self.row, self.key = f"{service}#{writer.name}", f"{service}#{writer.place}"
         self.store = self.commits = self.original = self.moves = 0
         self._moves_row = f"{service}#.moves"
@@ -118,12 +118,14 @@ class CommitCount:
         self.buffered = memoryview(self._map)[_BUFFERED_AT:].cast("Q")
 
     @property
-    def report(self) -> Count:
+    def report(self) -> WriterCommits:
         """What the log keeps under `key`."""
         name = self._writer.name
-        return Count(self.store, self.commits, name, self._cluster, self._leased_at, self.moves)
+        return WriterCommits(
+            self.store, self.commits, name, self._cluster, self._leased_at, self.moves
+        )
 
-    def load(self, db: sa.Connection, reported: Mapping[str, Count]) -> Loss | None:
+    def load(self, db: sa.Connection, reported: Mapping[str, WriterCommits]) -> CommitLoss | None:
         """Find commits that the file or a place's report knows of, and the database lacks.
 
         Each loss is found once. Call `committed` after this transaction. Raises CannotOpenStore
@@ -139,10 +141,10 @@ class CommitCount:
             _put(db, prefix, rows.setdefault(prefix, secrets.randbits(62)))
         self.store = rows[prefix]
         former, cluster, commits, was_lost = _FILE.unpack_from(self._map)
-        saved = Count(0, commits, former.decode(errors="replace"), cluster)
+        saved = WriterCommits(0, commits, former.decode(errors="replace"), cluster)
         known = [saved, *self._relevant(db, reported, saved.writer, is_empty=is_empty)]
 
-        def is_lacking(one: Count) -> bool:
+        def is_lacking(one: WriterCommits) -> bool:
             stored = (rows.get(f"{prefix}{one.writer}{end}", 0) for end in ("", ".lost"))
             return one.cluster == self._cluster and one.commits > max(stored)
 
@@ -158,9 +160,9 @@ class CommitCount:
             raise self._stale(db)
         loss = None
         if any(map(is_lacking, known)) or (was_lost and cluster == self._cluster):
-            loss = Loss.EMPTIED if is_empty else Loss.WENT_BACK
+            loss = CommitLoss.EMPTIED if is_empty else CommitLoss.WENT_BACK
         elif ahead:
-            loss = Loss.TAKEN_OVER
+            loss = CommitLoss.TAKEN_OVER
         if loss:
             for one in filter(is_lacking, (saved, *reported.values())):
                 # Not the writer's own row: if that one still runs, it must notice the loss too.
@@ -168,21 +170,21 @@ class CommitCount:
                 rows[handled] = one.commits
                 _put(db, handled, one.commits)
         elif is_empty and any(one.commits for one in known):
-            loss = Loss.NOT_RESTORED
+            loss = CommitLoss.NOT_RESTORED
         if loss or cluster != self._cluster:
             self.buffered[0] = 0
         own = (one.commits for one in known if one.writer == self._writer.name)
         self.commits = max([rows.get(self.row, 0), *own])
         self.original = 0 if self._writer.is_derived else self.commits
         _put(db, self.row, self.commits + 1)
-        return Loss.REBUILT if loss and is_empty and self._writer.is_derived else loss
+        return CommitLoss.REBUILT if loss and is_empty and self._writer.is_derived else loss
 
-    def is_replaced(self, reported: Mapping[str, Count]) -> bool:
+    def is_replaced(self, reported: Mapping[str, WriterCommits]) -> bool:
         """Whether a later move of this store is reported from another address."""
         others = self._elsewhere(reported)
         return any(one.cluster == self._cluster and one.moves > self.moves for one in others)
 
-    def require_newest(self, db: sa.Connection, reported: Mapping[str, Count]) -> None:
+    def require_newest(self, db: sa.Connection, reported: Mapping[str, WriterCommits]) -> None:
         """Raise CannotOpenStore if the database lacks a move. A shared one has them all."""
         self.moves = db.execute(_READ, {"row": self._moves_row}).scalar() or 0
         if self.is_replaced(reported):
@@ -201,7 +203,7 @@ class CommitCount:
         host = own.place if db.dialect.name == "sqlite" else url.host or url.query.get("host")
         self._leased_at = xxh3_64_intdigest(f"{host}:{url.port}/{url.database}".encode()) >> 1
 
-    def _elsewhere(self, reported: Mapping[str, Count]) -> list[Count]:
+    def _elsewhere(self, reported: Mapping[str, WriterCommits]) -> list[WriterCommits]:
         """The reports of those who had this writer's lease or store at another address."""
         own = self._writer
         return [
@@ -212,8 +214,13 @@ class CommitCount:
         ]
 
     def _relevant(
-        self, db: sa.Connection, reported: Mapping[str, Count], former: str, *, is_empty: bool
-    ) -> list[Count]:
+        self,
+        db: sa.Connection,
+        reported: Mapping[str, WriterCommits],
+        former: str,
+        *,
+        is_empty: bool,
+    ) -> list[WriterCommits]:
         """The reports that speak of this store. Other copies may have stores of their own."""
         own, is_shared = self._writer, db.dialect.name != "sqlite"
         return [

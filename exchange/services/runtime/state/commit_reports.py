@@ -13,8 +13,8 @@ import msgspec
 from exchange.client import AsyncClient, ClientError
 from exchange.feeds.refdata.records import Records
 from exchange.model.store.namespaces import COMMITS
-from exchange.services.runtime.cluster.cluster_link import log
-from exchange.services.runtime.state.commit_count import CommitCount, Count, Loss
+from exchange.services.runtime.cluster.connections import log
+from exchange.services.runtime.state.commit_count import CommitCount, CommitLoss, WriterCommits
 
 if TYPE_CHECKING:
     from exchange.services.runtime.state.store import Store
@@ -27,30 +27,32 @@ REPORT_S = 1.0
 ALARM_S = 900.0
 ALARM = "its database has lost commits. What follows from the log is recovered; see its notice"
 NOTICES = {
-    Loss.WENT_BACK: (
+    CommitLoss.WENT_BACK: (
         "its database went back in time, as an older copy or a lagging standby does. What follows "
         "from the log is recovered; repeat other recent changes, and replicate synchronously"
     ),
-    Loss.EMPTIED: (
+    CommitLoss.EMPTIED: (
         "its database {url} is empty, although the service has stored data before. What follows "
         "from the log is recovered; for the rest, correct {service}.database or restore a backup"
     ),
-    Loss.REBUILT: "its database {url} was empty, and is rebuilt from the events",
-    Loss.TAKEN_OVER: (
+    CommitLoss.REBUILT: "its database {url} was empty, and is rebuilt from the events",
+    CommitLoss.TAKEN_OVER: (
         "it has taken over from a copy with another database, whose last changes {url} lacks. What "
         "follows from the log is recovered; repeat other recent changes"
     ),
-    Loss.NOT_RESTORED: (
+    CommitLoss.NOT_RESTORED: (
         "its database {url} was not restored with the log, and starts empty. It gets back only "
         "what follows from the log"
     ),
 }
 
 
-def reported_counts(records: Records, service: str) -> dict[str, Count]:
+def reported_counts(records: Records, service: str) -> dict[str, WriterCommits]:
     """A service's last report from each place."""
     keys = [key for key, _ in records.items(COMMITS) if key.startswith(f"{service}#")]
-    found = {key: records.decoded_or(COMMITS, key, Count, Count(0, 0)) for key in keys}
+    found = {
+        key: records.decoded_or(COMMITS, key, WriterCommits, WriterCommits(0, 0)) for key in keys
+    }
     return {key.partition("#")[2]: count for key, count in found.items() if count}
 
 
@@ -66,7 +68,9 @@ async def report(client: AsyncClient, count: CommitCount) -> bool:
     return True
 
 
-async def keep_reporting(client: AsyncClient, count: CommitCount, logged: Count | None) -> None:
+async def keep_reporting(
+    client: AsyncClient, count: CommitCount, logged: WriterCommits | None
+) -> None:
     """Report progress since the count that the log has from this place, until cancelled."""
     reported = logged.commits if logged and logged.writer == count.report.writer else 0
     while True:

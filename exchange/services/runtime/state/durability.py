@@ -11,7 +11,7 @@ import sqlalchemy as sa
 
 from exchange.model.venue.findings import Finding
 from exchange.redaction import redact
-from exchange.services.runtime.cluster.cluster_link import log
+from exchange.services.runtime.cluster.connections import log
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 
@@ -31,7 +31,7 @@ _SETTINGS = sa.text("""
 """)
 
 
-class Durability:
+class DurabilityCheck:
     """Checks that a store's PostgreSQL server is set up to keep acknowledged commits.
 
     While the server cannot be asked, the last `finding` stands.

@@ -21,7 +21,7 @@ PING_S = 3.0
 """For the check of a pooled connection, which is replaced if it fails."""
 
 
-class PatientConnection(psycopg.Connection[Any]):
+class DeadlineConnection(psycopg.Connection[Any]):
     """A PostgreSQL connection that fails once its server is silent for `patience_s`.
 
     It closes itself and raises OperationalError.
@@ -58,17 +58,17 @@ def set_deadlines(engine: sa.Engine, timeout_s: float) -> None:
     """Bound the connecting and every statement of an engine that uses psycopg."""
 
     def connect(_dialect: Any, _record: Any, args: Any, options: dict[str, Any]) -> Any:
-        connection = PatientConnection.connect(
+        connection = DeadlineConnection.connect(
             *args, **{"connect_timeout": math.ceil(timeout_s)} | options
         )
         connection.patience_s = timeout_s
         connection.prepare_threshold = None  # a pooler may give each transaction another session
         return connection
 
-    def on_checkout(connection: PatientConnection, *_: object) -> None:
+    def on_checkout(connection: DeadlineConnection, *_: object) -> None:
         connection.patience_s = timeout_s
 
-    def on_checkin(connection: PatientConnection | None, *_: object) -> None:
+    def on_checkin(connection: DeadlineConnection | None, *_: object) -> None:
         if connection is not None:
             connection.patience_s = min(PING_S, timeout_s)
 

@@ -21,7 +21,7 @@ from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
 from exchange.model.versions.stored_format import check_format
 from exchange.redaction import conceal
-from exchange.services.runtime.state.commit_count import CommitCount, Count, Loss
+from exchange.services.runtime.state.commit_count import CommitCount, CommitLoss, WriterCommits
 from exchange.services.runtime.state.store_errors import (
     BEHIND,
     LOST_AT,
@@ -128,15 +128,15 @@ class Store:
             await self.move(run)
 
     async def count_commits(
-        self, commits: CommitCount, reported: Mapping[str, Count]
-    ) -> Loss | None:
+        self, commits: CommitCount, reported: Mapping[str, WriterCommits]
+    ) -> CommitLoss | None:
         """Fail each later transaction that misses an earlier commit, as after a lossy failover.
 
         Every transaction checks, since a pooler changes servers under an open connection.
         Returns what the store has lost since it was last open.
         """
 
-        def load(db: sa.Connection) -> Loss | None:
+        def load(db: sa.Connection) -> CommitLoss | None:
             _lock_state(db)
             if loss := commits.load(db, reported):
                 self.save_mark(db, LOST_AT, int(time.time()) if loss.is_alarming else 0)

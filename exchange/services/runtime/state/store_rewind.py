@@ -17,7 +17,7 @@ from exchange.services.runtime.state.store import STATE, Store
 _ASIDE = re.compile(r"_before_[0-9]+(_again)*$")
 
 
-class Rewound(NamedTuple):
+class RewindResult(NamedTuple):
     """The result of rolling back a service's SQL store: what was set aside, and new positions.
 
     Only the shards that have a position are listed.
@@ -27,7 +27,7 @@ class Rewound(NamedTuple):
     positions: dict[int, Position]
 
 
-Rewinder = Callable[[sa.Connection, Rewind], Rewound]
+Rewinder = Callable[[sa.Connection, Rewind], RewindResult]
 
 
 def copy_aside(
@@ -45,7 +45,7 @@ def copy_aside(
     return name
 
 
-def start_over(service: str, db: sa.Connection, rewind: Rewind, *, is_own: bool) -> Rewound:
+def start_over(service: str, db: sa.Connection, rewind: Rewind, *, is_own: bool) -> RewindResult:
     """Set all tables of a service aside. In a shared database their names start with its name."""
     tables = [
         table
@@ -62,7 +62,7 @@ def start_over(service: str, db: sa.Connection, rewind: Rewind, *, is_own: bool)
         f"rebuilding from the first event; the former rows are in the tables "
         f"*_before_{rewind.tag} of {db.engine.url}"
     )
-    return Rewound(outcome, dict.fromkeys(rewind.held, Position()))
+    return RewindResult(outcome, dict.fromkeys(rewind.held, Position()))
 
 
 async def rewind_store(

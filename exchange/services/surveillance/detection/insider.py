@@ -45,7 +45,7 @@ class _Dealings:
         return net if 2 * net >= gross and net >= ratio * others else Decimal()
 
 
-class Inquiry(msgspec.Struct, frozen=True):
+class InsiderInquiry(msgspec.Struct, frozen=True):
     """An insider trading inquiry: a news item, the side that gains, and who knew it when."""
 
     symbol: str

@@ -39,7 +39,7 @@ Number = Annotated[float, msgspec.Meta(ge=-1e6, le=1e6)]
 Positive = Annotated[float, msgspec.Meta(ge=1e-30, le=1e6)]
 
 
-class Style(msgspec.Struct, forbid_unknown_fields=True):
+class MixtureComponent(msgspec.Struct, forbid_unknown_fields=True):
     """One component of the outlier model's Gaussian mixture: a usual way to trade.
 
     It has its share of all minutes, and a normal distribution per feature.
@@ -60,7 +60,7 @@ class Style(msgspec.Struct, forbid_unknown_fields=True):
         return log(self.weight) - (sum(self.distances(values)) + spread) / 2
 
 
-class Model(msgspec.Struct, forbid_unknown_fields=True):
+class OutlierModel(msgspec.Struct, forbid_unknown_fields=True):
     """A Gaussian mixture that scores a trader's minute as an outlier, for surveillance.
 
     It was fitted to so many `minutes`. Scores above `threshold` raise an alert.
@@ -69,7 +69,7 @@ class Model(msgspec.Struct, forbid_unknown_fields=True):
     version: Literal[1]
     minutes: int
     threshold: Number
-    styles: Annotated[list[Style], msgspec.Meta(min_length=1, max_length=100)]
+    styles: Annotated[list[MixtureComponent], msgspec.Meta(min_length=1, max_length=100)]
 
     def score(self, values: list[float]) -> float:
         """The negative log-likelihood of a minute."""
@@ -97,7 +97,7 @@ def features(market: Market, trader: Trader, largest: Act, start_ns: int) -> lis
     ]
 
 
-def finding(model: Model, values: list[float], evidence: list[Act]) -> Finding | None:
+def finding(model: OutlierModel, values: list[float], evidence: list[Act]) -> Finding | None:
     """A finding if the minute fits no style."""
     if (score := model.score(values)) <= model.threshold:
         return None

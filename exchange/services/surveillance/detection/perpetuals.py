@@ -20,14 +20,14 @@ PAYING_NS = 60 * NS_PER_S
 """The payments of a funding are booked within this time."""
 
 
-class Push(msgspec.Struct):
+class PremiumPush(msgspec.Struct):
     """A party's orders that pushed a perpetual's premium, and by how much (bp times ns)."""
 
     weight: float = 0.0
     orders: dict[int, Act] = {}
 
 
-class Perpetual(msgspec.Struct):
+class PerpetualWatch(msgspec.Struct):
     """Surveillance's state of one perpetual: its index, premium and suspects of manipulation.
 
     Attributes:
@@ -46,7 +46,7 @@ class Perpetual(msgspec.Struct):
     index: int = 0
     sampled_ns: int = 0
     watched_ns: int = 0
-    pushes: dict[int, Push] = {}
+    pushes: dict[int, PremiumPush] = {}
     suspects: dict[int, tuple[float, list[Act]]] = {}
     funded_ns: int = 0
     unit_funding: float = 0.0
@@ -74,7 +74,7 @@ class Perpetual(msgspec.Struct):
 
 
 def on_mark(
-    market: Market, own: Perpetual, event: MarkChanged, ts_ns: int, party: Callable[[int], int]
+    market: Market, own: PerpetualWatch, event: MarkChanged, ts_ns: int, party: Callable[[int], int]
 ) -> None:
     """Like the engine, compare the book with the previous index."""
     if not own.index:
@@ -89,7 +89,9 @@ def on_mark(
         own.suspects = {}
 
 
-def _sample(market: Market, own: Perpetual, elapsed_ns: int, party: Callable[[int], int]) -> None:
+def _sample(
+    market: Market, own: PerpetualWatch, elapsed_ns: int, party: Callable[[int], int]
+) -> None:
     side, sign, price = (
         (BUY, 1, market.bid) if market.bid > own.index else (Side.SELL.value, -1, market.ask)
     )
@@ -108,7 +110,7 @@ def _sample(market: Market, own: Perpetual, elapsed_ns: int, party: Callable[[in
     quoted = (x for who, x in beyond if who == leader and x.side != side)
     if lift <= 0 or 2 * sum(x.qty for x in quoted if abs(x.price - price) <= lift) >= best.qty:
         return  # others agree with the price, or it trades either way there
-    push = own.pushes.setdefault(leader, Push())
+    push = own.pushes.setdefault(leader, PremiumPush())
     push.weight += sign * 10_000 * lift / own.index * elapsed_ns
     push.orders[best.order_id] = best
     if len(push.orders) > KEPT:
@@ -117,7 +119,7 @@ def _sample(market: Market, own: Perpetual, elapsed_ns: int, party: Callable[[in
         del own.pushes[min(own.pushes, key=lambda who: abs(own.pushes[who].weight))]
 
 
-def on_funding(limits: Thresholds, own: Perpetual, event: FundingFixed, ts_ns: int) -> None:
+def on_funding(limits: Thresholds, own: PerpetualWatch, event: FundingFixed, ts_ns: int) -> None:
     """Keep those who moved the premium in the rate's direction. Payments show who gained."""
     own.suspects = {
         party: (bp, list(push.orders.values()))
@@ -130,7 +132,7 @@ def on_funding(limits: Thresholds, own: Perpetual, event: FundingFixed, ts_ns: i
 
 
 def on_payment(
-    limits: Thresholds, own: Perpetual, party: int, payment: VariationSettled
+    limits: Thresholds, own: PerpetualWatch, party: int, payment: VariationSettled
 ) -> Finding | None:
     """A finding if a suspect receives funding on much more than its orders offered to trade."""
     bp, orders = own.suspects.get(party, (0.0, []))
@@ -150,7 +152,7 @@ def on_payment(
 
 
 def on_related_fill(
-    limits: Thresholds, market: Market, own: Perpetual, forced: Act, taken: Act
+    limits: Thresholds, market: Market, own: PerpetualWatch, forced: Act, taken: Act
 ) -> Finding | None:
     """A finding if a related account took a liquidation order at a gain against the mark."""
     gain_bp = market.move_bp(forced.side, own.mark, taken.price)
@@ -166,7 +168,7 @@ def on_related_fill(
 
 
 def on_bankruptcy(
-    market: Market, own: Perpetual, forced: Act, related: Iterable[int]
+    market: Market, own: PerpetualWatch, forced: Act, related: Iterable[int]
 ) -> Finding | None:
     """A finding if related accounts, or its own hedge, keep the gain of a loss that others pay."""
     sign = 1 if forced.side == BUY else -1

@@ -26,7 +26,7 @@ def underlying_of(symbol: str, underlyings: Mapping[str, str]) -> str:
     return next((to for one, to in underlyings.items() if fnmatchcase(symbol, one)), symbol)
 
 
-class Relative(NamedTuple):
+class RelatedTrader(NamedTuple):
     """A trader's own party in another account or a related instrument, for surveillance.
 
     `is_inverse`: a put against the rest.
@@ -46,7 +46,7 @@ def foreign(act: Act, source: Market, alerted: Market) -> Act:
     return act if source is alerted else replace(act, instrument_id=source.instrument_id)
 
 
-class Relatives:
+class RelatedTraders:
     """Finds a party's trading in its other accounts and in related instruments.
 
     It looks them up in the markets' `desks`.
@@ -72,7 +72,7 @@ class Relatives:
         for relative in relatives:
             relative.trader.has_relatives = True
 
-    def of(self, market: Market, trader: Trader, party: int) -> Iterator[Relative]:
+    def of(self, market: Market, trader: Trader, party: int) -> Iterator[RelatedTrader]:
         """Other accounts in this instrument, and all in its underlying or its derivatives."""
         root = self._root(market)
         for instrument_id, owner in root.desks.get(party, ()):
@@ -83,7 +83,7 @@ class Relatives:
                 and found is not trader
                 and (market is root or other is root or other is market)
             ):
-                yield Relative(other, found, other.direction != market.direction)
+                yield RelatedTrader(other, found, other.direction != market.direction)
 
     def prune(self, market: Market) -> None:
         """Drop the parties that have no trader left."""

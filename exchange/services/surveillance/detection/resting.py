@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from exchange.model.enums import Side
 from exchange.model.units import NS_PER_S
-from exchange.services.surveillance.detection.relatives import Relative, foreign
+from exchange.services.surveillance.detection.relatives import RelatedTrader, foreign
 from exchange.services.surveillance.detection.state import (
     BUY,
     KEPT,
@@ -23,7 +23,7 @@ HIT_SHARE_MAX = 0.05
 
 
 def close_minute(
-    limits: Thresholds, market: Market, trader: Trader, relatives: Iterable[Relative], seq: int
+    limits: Thresholds, market: Market, trader: Trader, relatives: Iterable[RelatedTrader], seq: int
 ) -> Finding | None:
     """Follow an owner's layers at the end of an active minute, whose last event is `seq`."""
     orders = _layered(limits, market, trader)
@@ -34,7 +34,7 @@ def close_minute(
     if layers is None or layers.side != side:
         trader.layers = Layers(side, min(order.entry.ts_ns for order in orders), seq)
         return None
-    for one in (Relative(market, trader, is_inverse=False), *relatives):
+    for one in (RelatedTrader(market, trader, is_inverse=False), *relatives):
         for fill in (fill for fill in one.trader.fills if fill.seq > layers.seen_seq):
             if one.side(fill.side) != side:
                 layers.fills = [*layers.fills[-KEPT:], foreign(fill, one.market, market)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from exchange.model.units import NS_PER_S
-from exchange.services.surveillance.detection.relatives import Relative, foreign
+from exchange.services.surveillance.detection.relatives import RelatedTrader, foreign
 from exchange.services.surveillance.detection.state import (
     HORIZON_NS,
     MOST,
@@ -41,7 +41,7 @@ def on_fill(limits: Thresholds, market: Market, trader: Trader, fill: Act) -> Fi
 
 
 def on_related_fill(
-    limits: Thresholds, market: Market, fill: Act, relatives: Iterable[Relative]
+    limits: Thresholds, market: Market, fill: Act, relatives: Iterable[RelatedTrader]
 ) -> None:
     """Note large opposite orders in the party's other accounts and instruments."""
     for relative in relatives:

@@ -7,7 +7,7 @@ from operator import itemgetter
 import msgspec
 
 from exchange.services.surveillance.detection import perpetuals
-from exchange.services.surveillance.detection.relatives import Relatives
+from exchange.services.surveillance.detection.relatives import RelatedTraders
 from exchange.services.surveillance.detection.state import HORIZON_NS, Market, since
 from exchange.services.surveillance.thresholds import ITEMS_MAX
 
@@ -15,7 +15,7 @@ SWEEP_EVENTS = 100_000
 TAPE_MAX = 2048
 
 
-class State(msgspec.Struct):
+class MonitorState(msgspec.Struct):
     """The surveillance monitor's whole memory, as a checkpoint stores it.
 
     Attributes:
@@ -33,13 +33,15 @@ class State(msgspec.Struct):
     evicted: int = 0
     main_accounts: dict[int, int] = {}
     shared: dict[int, int] = {}
-    undated: dict[int, perpetuals.Perpetual] = {}
+    undated: dict[int, perpetuals.PerpetualWatch] = {}
     member_ids: dict[str, int] = {}
     account_ids: dict[int, dict[str, int]] = {}
     families: dict[str, list[str]] = {}
 
 
-def sweep(state: State, relatives: Relatives, seq: int, ts_ns: int, limit: int = ITEMS_MAX) -> None:
+def sweep(
+    state: MonitorState, relatives: RelatedTraders, seq: int, ts_ns: int, limit: int = ITEMS_MAX
+) -> None:
     """Drop what is older than the detectors look, and the longest idle owners beyond `limit`."""
     start_ns = ts_ns - HORIZON_NS
     state.sweep_seq = seq + SWEEP_EVENTS

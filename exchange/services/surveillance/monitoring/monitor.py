@@ -33,7 +33,7 @@ from exchange.native.topics import FOLD
 from exchange.services.surveillance.detection import anomaly, closing, outliers, perpetuals, resting
 from exchange.services.surveillance.detection.relatives import direction_of
 from exchange.services.surveillance.detection.state import BUY, Act, Alert, Market, Trader, since
-from exchange.services.surveillance.monitoring.memory import State, sweep
+from exchange.services.surveillance.monitoring.memory import MonitorState, sweep
 from exchange.services.surveillance.monitoring.tracker import MINUTE_NS, Tracker
 from exchange.services.surveillance.thresholds import Thresholds
 
@@ -78,9 +78,9 @@ class Monitor(Tracker):
     """
 
     def __init__(
-        self, limits: Thresholds, saved: bytes = b"{}", model: outliers.Model | None = None
+        self, limits: Thresholds, saved: bytes = b"{}", model: outliers.OutlierModel | None = None
     ) -> None:
-        state = decode_stored("the surveillance checkpoint", saved, State, "it is discarded")
+        state = decode_stored("the surveillance checkpoint", saved, MonitorState, "it is discarded")
         super().__init__(limits, state)
         self.model = model
         self.on_minute: Callable[[int, list[float]], None] | None = None
@@ -218,7 +218,7 @@ class Monitor(Tracker):
         market.direction = direction_of(instrument)
         self._relatives.forget()
         if instrument.asset_class == AssetClass.FUTURE and not instrument.expiry_ts_ns:
-            own = self.state.undated.setdefault(number, perpetuals.Perpetual())
+            own = self.state.undated.setdefault(number, perpetuals.PerpetualWatch())
             own.scale = instrument.cash_scale
 
     def _close_minute(self, seq: int, ts_ns: int) -> None:

@@ -8,17 +8,17 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.model.market.instrument import Account
 from exchange.model.store.namespaces import OWNERS, SUB_ACCOUNTS
 from exchange.model.store.record_store import RecordChanged
-from exchange.services.surveillance.monitoring.memory import State
+from exchange.services.surveillance.monitoring.memory import MonitorState
 from exchange.services.surveillance.watch_lists import family, owner_groups
 
 
-class Owners:
+class BeneficialOwners:
     """Groups accounts by their beneficial owner, for surveillance.
 
     `joins_members` makes a member's shared accounts one party.
     """
 
-    def __init__(self, state: State, *, joins_members: bool) -> None:
+    def __init__(self, state: MonitorState, *, joins_members: bool) -> None:
         self.state, self._joins_members = state, joins_members
         self._groups: dict[int, int] | None = None
         self._listed: set[int] = set()

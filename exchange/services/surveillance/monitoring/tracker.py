@@ -25,7 +25,7 @@ from exchange.services.surveillance.detection import (
     stuffing,
     wash,
 )
-from exchange.services.surveillance.detection.relatives import Relative, Relatives
+from exchange.services.surveillance.detection.relatives import RelatedTrader, RelatedTraders
 from exchange.services.surveillance.detection.state import (
     BUY,
     HORIZON_NS,
@@ -39,8 +39,8 @@ from exchange.services.surveillance.detection.state import (
     Run,
     Trader,
 )
-from exchange.services.surveillance.monitoring.memory import State, sweep
-from exchange.services.surveillance.monitoring.owners import Owners
+from exchange.services.surveillance.monitoring.memory import MonitorState, sweep
+from exchange.services.surveillance.monitoring.owners import BeneficialOwners
 from exchange.services.surveillance.thresholds import Thresholds
 
 TYPICAL_ORDERS = 500
@@ -66,13 +66,13 @@ _BY_OWNER = _ONE_BY_ONE | {
 class Tracker:
     """Tracks each trader's orders and fills for surveillance, and calls the detectors."""
 
-    def __init__(self, limits: Thresholds, state: State) -> None:
+    def __init__(self, limits: Thresholds, state: MonitorState) -> None:
         self.limits, self.state = limits, state
         self._alerts: list[Alert] = []
         self._forced: dict[int, str] = {}
         self._moved: set[int] = set()
-        self._owners = Owners(state, joins_members=limits.wash_same_member)
-        self._relatives = Relatives(state.markets, limits.underlyings)
+        self._owners = BeneficialOwners(state, joins_members=limits.wash_same_member)
+        self._relatives = RelatedTraders(state.markets, limits.underlyings)
 
     def _parts(self, close_minute: Callable[[int, int], None]) -> SimpleNamespace:
         """What the native extension works with."""
@@ -126,7 +126,7 @@ class Tracker:
         trader.active_ns = ts_ns
         return trader
 
-    def _relatives_of(self, market: Market, trader: Trader) -> list[Relative]:
+    def _relatives_of(self, market: Market, trader: Trader) -> list[RelatedTrader]:
         if not trader.has_relatives:
             return []
         return list(self._relatives.of(market, trader, self._owners.party(trader.owner)))

@@ -8,8 +8,8 @@ from exchange.model.notation.decimals import decimal_text
 from exchange.model.store.namespaces import ASSETS
 from exchange.services.runtime import Permission, allows
 from exchange.services.web.binance import shapes
-from exchange.services.web.binance.endpoints import Caller, Json, endpoint
-from exchange.services.web.binance.errors import UNSUPPORTED, Refusal
+from exchange.services.web.binance.endpoints import BinanceCall, Json, endpoint
+from exchange.services.web.binance.errors import UNSUPPORTED, BinanceError
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import OneSymbol, Symbols
 from exchange.services.web.decoding import Params
@@ -24,19 +24,19 @@ PPM_PER_BP = 100
 ROLES = ("maker", "taker", "buyer", "seller")
 
 
-class Balances(Params, frozen=True, forbid_unknown_fields=False):
+class AccountParams(Params, frozen=True, forbid_unknown_fields=False):
     """Parameters of Binance's account request, which lists the balances."""
 
     omit_zero_balances: bool = False
 
 
-def _rates(call: Caller, fees: FeeSchedule, roles: tuple[str, ...] = ROLES) -> Json:
+def _rates(call: BinanceCall, fees: FeeSchedule, roles: tuple[str, ...] = ROLES) -> Json:
     ppm = {"maker": fees.maker_ppm, "taker": fees.taker_ppm}
     return {role: call.style.amount(decimal_text(ppm.get(role, 0), PPM_DECIMALS)) for role in roles}
 
 
 @endpoint("GET account", "account.status", Permission.ACCOUNT_READ)
-async def account(call: Caller, params: Balances) -> Json:
+async def account(call: BinanceCall, params: AccountParams) -> Json:
     """Balances and the default fees. A strict venue also lists the assets that were never held."""
     (portfolio,) = await call.client.portfolios(account=account_of(call))
     fees, rows = (await fee_schedules(call))[""], await shapes.balances(call.pairs, portfolio)
@@ -64,7 +64,9 @@ async def account(call: Caller, params: Balances) -> Json:
     }
 
 
-async def commission_fields(call: Caller, pair: Pair, suffix: str, roles: tuple[str, ...]) -> Json:
+async def commission_fields(
+    call: BinanceCall, pair: Pair, suffix: str, roles: tuple[str, ...]
+) -> Json:
     """The caller's rates in an instrument. There are no taxes, surcharges or discounts."""
     schedules, nothing = await fee_schedules(call), _rates(call, FeeSchedule(), roles)
     return {
@@ -83,7 +85,7 @@ async def commission_fields(call: Caller, pair: Pair, suffix: str, roles: tuple[
 
 
 @endpoint("GET account/commission", "account.commission", Permission.ACCOUNT_READ)
-async def commission(call: Caller, params: OneSymbol) -> Json:
+async def commission(call: BinanceCall, params: OneSymbol) -> Json:
     """The rates in one instrument."""
     pair = await call.pairs.get(params.symbol)
     return {"symbol": pair.name} | await commission_fields(call, pair, "", ROLES)
@@ -91,7 +93,7 @@ async def commission(call: Caller, params: OneSymbol) -> Json:
 
 @endpoint("GET /sapi/v1/asset/tradeFee", "", Permission.ACCOUNT_READ)
 @endpoint("GET /sapi/v1/asset/query/trading-fee", "", Permission.ACCOUNT_READ)
-async def trade_fees(call: Caller, params: Symbols) -> list[Json]:
+async def trade_fees(call: BinanceCall, params: Symbols) -> list[Json]:
     """Maker and taker rates by instrument."""
     schedules, rows = await fee_schedules(call), []
     for pair in await params.pairs(call):
@@ -101,10 +103,10 @@ async def trade_fees(call: Caller, params: Symbols) -> list[Json]:
 
 
 @endpoint("GET /sapi/v1/margin/interestHistory", "", Permission.ACCOUNT_READ)
-async def loan_interest(call: Caller) -> Json:
+async def loan_interest(call: BinanceCall) -> Json:
     """Only a margin account borrows. Clearing charges it by the month, and has no such rows."""
     (portfolio,) = await call.client.portfolios(account=account_of(call))
     if portfolio.limits.account_type == ACCOUNT_TYPE_MARGIN:
         text = f"{portfolio.account} is a margin account; its interest is in its statements"
-        raise Refusal(UNSUPPORTED, "NOT_SERVED", text)
+        raise BinanceError(UNSUPPORTED, "NOT_SERVED", text)
     return {"rows": [], "total": 0}

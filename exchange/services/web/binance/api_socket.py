@@ -16,16 +16,21 @@ from exchange.services.runtime import Permission, Principal
 from exchange.services.web.binance import user_data
 from exchange.services.web.binance.endpoints import (
     ENDPOINTS,
-    Caller,
+    BinanceCall,
     Endpoint,
     Json,
     authenticate,
     check_fresh,
 )
-from exchange.services.web.binance.errors import Refusal, binance_error, is_futures_path, not_served
+from exchange.services.web.binance.errors import (
+    BinanceError,
+    binance_error,
+    is_futures_path,
+    not_served,
+)
 from exchange.services.web.decoding import Params, convert, json_object
 from exchange.services.web.problems import problem_of
-from exchange.services.web.streaming.peer import Peer
+from exchange.services.web.streaming.peer import WebSocketPeer
 from exchange.services.web.trading.account import account_of
 from exchange.services.web.websocket import meter
 
@@ -40,14 +45,14 @@ SESSION_METHODS = (
 )
 
 
-class Request(Params, frozen=True):
+class ApiRequest(Params, frozen=True):
     """A request on Binance's WebSocket API: method and parameters, without its id."""
 
     method: str
     params: dict[str, Any] | None = None
 
 
-class Options(Params, frozen=True, forbid_unknown_fields=False):
+class ApiOptions(Params, frozen=True, forbid_unknown_fields=False):
     """Options of Binance's WebSocket API, set in the URL for a connection or in one request."""
 
     return_rate_limits: bool | None = None
@@ -80,11 +85,11 @@ def _endpoints() -> dict[tuple[bool, str], Endpoint]:
 class ApiSession:
     """One connection to Binance's WebSocket API. It answers requests in order."""
 
-    def __init__(self, call: Caller, peer: Peer, *, shows_limits: bool) -> None:
+    def __init__(self, call: BinanceCall, peer: WebSocketPeer, *, shows_limits: bool) -> None:
         self._anonymous = self._call = call
         self._peer, self._hub, self._shows_limits = peer, call.gateway.hub, shows_limits
         self._connected_since = call.style.now()
-        self._logon: tuple[Caller, int] | None = None
+        self._logon: tuple[BinanceCall, int] | None = None
         self._ids = itertools.count()
         self._subscriptions: dict[int, _Subscription] = {}
         self._ended: list[int] = []
@@ -96,9 +101,9 @@ class ApiSession:
         try:
             message = json_object(data)
             request_id = message.pop("id", None)
-            request = convert(message, Request)
+            request = convert(message, ApiRequest)
             method, fields = request.method.removeprefix("v3/"), request.params or {}
-            shows_limits = convert(fields, Options).return_rate_limits
+            shows_limits = convert(fields, ApiOptions).return_rate_limits
             endpoint = self._endpoint(method)
             reply = {"status": 200, "result": await self._answer(method, endpoint, fields)}
         except Exception as failure:  # outermost: the client gets an error message
@@ -172,10 +177,10 @@ class ApiSession:
             "userDataStream": bool(self._subscriptions),
         }
 
-    def _logged_on(self) -> Caller:
+    def _logged_on(self) -> BinanceCall:
         """The session's caller. A key that is no longer valid ends the logon."""
         if self._logon is None:
-            raise Refusal(-1002, "NOT_AUTHENTICATED", "call session.logon first", status=401)
+            raise BinanceError(-1002, "NOT_AUTHENTICATED", "call session.logon first", status=401)
         call = self._logon[0]
         try:
             call.ctx.auth.check(call.principal)
@@ -189,14 +194,14 @@ class ApiSession:
         for number in [n for n, one in self._subscriptions.items() if one.is_of_session]:
             self._end(number)
 
-    async def _subscribe(self, call: Caller, *, is_of_session: bool) -> Json:
+    async def _subscribe(self, call: BinanceCall, *, is_of_session: bool) -> Json:
         call.admit(Permission.ACCOUNT_READ)
         source = user_data.user_source(call, f"@userData/{call.member()}/{account_of(call)}")
         for number, known in self._subscriptions.items():
             if known.topic == source.name:
                 if call.style.is_strict:
                     detail = f"this account already has subscription {number} on this connection"
-                    raise Refusal(-2035, "SUBSCRIBED", detail)
+                    raise BinanceError(-2035, "SUBSCRIBED", detail)
                 if known.owner != call.principal:  # the newer key takes over
                     self._hub.unsubscribe(self._peer, known.topic)
                     self._hub.unbind(self._peer, self._subscriptions.pop(number).owner)
@@ -211,7 +216,7 @@ class ApiSession:
 
     def _unsubscribe(self, number: int | None) -> None:
         if number is not None and number not in self._subscriptions:
-            raise Refusal(-2036, "NOT_SUBSCRIBED", f"there is no subscription {number}")
+            raise BinanceError(-2036, "NOT_SUBSCRIBED", f"there is no subscription {number}")
         for each in list(self._subscriptions) if number is None else [number]:
             self._end(each)
 
@@ -232,9 +237,9 @@ async def handle(
     request: web.Request, new_session: Callable[..., ApiSession] = ApiSession
 ) -> web.StreamResponse:
     """Serve one connection."""
-    call = Caller.anonymous(request, request.query.get("timeUnit", ""))
+    call = BinanceCall.anonymous(request, request.query.get("timeUnit", ""))
     meter(call)
-    shows_limits = convert(dict(request.query), Options).return_rate_limits is not False
+    shows_limits = convert(dict(request.query), ApiOptions).return_rate_limits is not False
     async with call.gateway.hub.connection(request, is_native=False) as peer:
         session = new_session(call, peer, shows_limits=shows_limits)
         async for data in peer.requests():

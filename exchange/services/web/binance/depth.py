@@ -15,13 +15,13 @@ import msgspec
 from exchange.client import LocalBook
 from exchange.model.enums import Side
 from exchange.model.store.shard_transfer import ID_BITS
-from exchange.services.web.binance.endpoints import Caller, Json, endpoint
+from exchange.services.web.binance.endpoints import BinanceCall, Json, endpoint
 from exchange.services.web.binance.pairs import Pair, Pairs
 from exchange.services.web.binance.selection import Status, require_status
 from exchange.services.web.binance.shapes import Updates, event
 from exchange.services.web.decoding import Name, Params
 from exchange.services.web.market.public_views import levels_view
-from exchange.services.web.streaming.topic import Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicUpdate
 from exchange.services.web.streaming.upstream import paced
 
 DEPTH = 1000
@@ -44,7 +44,7 @@ class Depth(Params, frozen=True):
     symbol_status: Status | None = None
 
 
-class _Published(NamedTuple):
+class _PublishedBook(NamedTuple):
     """An order book as Binance's diff stream last reported it.
 
     `top` is what a snapshot would show.
@@ -54,7 +54,7 @@ class _Published(NamedTuple):
     top: set[Place]
 
     @classmethod
-    def of(cls, book: LocalBook) -> _Published:
+    def of(cls, book: LocalBook) -> _PublishedBook:
         sides = (Side.BUY, book.bids()), (Side.SELL, book.asks())
         return cls(
             {(side, level.price): level.qty for side, levels in sides for level in levels},
@@ -68,7 +68,7 @@ def _update_id(moves: int, seq: int) -> int:
 
 
 @endpoint("GET depth", "depth")
-async def depth(call: Caller, params: Depth) -> Json:
+async def depth(call: BinanceCall, params: Depth) -> Json:
     """The book on the primary, which no running stream is ahead of."""
     pair = require_status(call, await call.pairs.get(params.symbol), params.symbol_status)
     while True:
@@ -102,9 +102,9 @@ async def diffs(pairs: Pairs, symbol: str, topic: Topic) -> Updates:
                 continue
             changed, book.changed, loads = book.changed or set(), set(), book.loads
             if last is None:
-                yield Update([], last_id, _Published.of(book))
+                yield TopicUpdate([], last_id, _PublishedBook.of(book))
             elif changed or is_reloaded:
-                pair, now = await pairs.get(symbol), _Published.of(book)
+                pair, now = await pairs.get(symbol), _PublishedBook.of(book)
                 changed |= now.top - last.snapshot.top
                 if is_reloaded:
                     changed |= {at for at, _ in now.sizes.items() ^ last.snapshot.sizes.items()}
@@ -113,7 +113,7 @@ async def diffs(pairs: Pairs, symbol: str, topic: Topic) -> Updates:
                 ids = {"U": first_id, "u": last_id}
                 if pair.style.is_futures:
                     ids = futures_ids(pair, first_id - 1, last_id)
-                yield Update(
+                yield TopicUpdate(
                     [event("depthUpdate", pair) | ids | _sides(pair, now, changed)], last_id, now
                 )
 
@@ -123,7 +123,7 @@ def futures_ids(pair: Pair, before: int, last: int) -> dict[str, int]:
     return {"T": pair.style.now(), "U": before, "u": last, "pu": before}
 
 
-def _sides(pair: Pair, book: _Published, places: Iterable[Place]) -> Json:
+def _sides(pair: Pair, book: _PublishedBook, places: Iterable[Place]) -> Json:
     levels: dict[int, list[tuple[str, str]]] = {Side.BUY: [], Side.SELL: []}
     for side, price in sorted(places):
         levels[side].append((pair.price(price), pair.quantity(book.sizes.get((side, price), 0))))

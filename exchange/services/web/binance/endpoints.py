@@ -47,7 +47,7 @@ def end_ns(moment: int) -> int:
 
 
 @dataclass(frozen=True, slots=True)
-class Caller(Call):
+class BinanceCall(Call):
     """The caller of a Binance-dialect request, with its view of instruments and rate limits.
 
     `signed` is equal for a request and its exact copies.
@@ -62,7 +62,7 @@ class Caller(Call):
         return self.style.is_strict or bool(default_of(self.ctx.home.directory.edition, key))
 
     @classmethod
-    def anonymous(cls, request: web.Request, time_unit: str) -> Caller:
+    def anonymous(cls, request: web.Request, time_unit: str) -> BinanceCall:
         """The caller before a key is checked."""
         gateway = request.app[DIALECT]
         pairs = gateway.spellings.current(time_unit, is_futures=is_futures_path(request.path))
@@ -73,14 +73,14 @@ class Caller(Call):
         """How numbers and times are written."""
         return self.pairs.style
 
-    def signed_in(self, principal: Principal) -> Caller:
+    def signed_in(self, principal: Principal) -> BinanceCall:
         """A copy of the call with the rights of a key's owner."""
-        return Caller(self.gateway, principal, self.address, self.pairs)
+        return BinanceCall(self.gateway, principal, self.address, self.pairs)
 
-    def in_api(self, *, is_futures: bool) -> Caller:
+    def in_api(self, *, is_futures: bool) -> BinanceCall:
         """A copy of the call with the instruments of the futures API or the spot API."""
         pairs = self.gateway.spellings.in_unit(self.style.unit_ns, is_futures=is_futures)
-        return Caller(self.gateway, self.principal, self.address, pairs)
+        return BinanceCall(self.gateway, self.principal, self.address, pairs)
 
     def weight_limit(self) -> Json:
         """The read rate as a Binance rate limit. Every read weighs 1."""
@@ -129,7 +129,9 @@ class Endpoint:
     takes: Any
     may_sign: bool = False
 
-    async def caller(self, call: Caller, fields: Json, key: str, payload: bytes) -> Caller:
+    async def caller(
+        self, call: BinanceCall, fields: Json, key: str, payload: bytes
+    ) -> BinanceCall:
         """Who is behind an anonymous `call` that shows `key` and a signature of `payload`."""
         if self.permission is Permission.PUBLIC and not (
             self.may_sign and key and "signature" in fields
@@ -138,7 +140,7 @@ class Endpoint:
         call = await authenticate(call, fields, key, payload if self.is_signed else None)
         return replace(call, signed=f"{key} ".encode() + payload) if self.is_signed else call
 
-    async def answer(self, call: Caller, fields: Json) -> object:
+    async def answer(self, call: BinanceCall, fields: Json) -> object:
         """Check the permission and the parameters, and answer."""
         call.admit(self.permission, is_read=not self.rejected)
         if self.takes is None:
@@ -155,7 +157,7 @@ class Endpoint:
         return await self.function(call, params)
 
 
-async def _require_spot(call: Caller, symbol: str) -> None:
+async def _require_spot(call: BinanceCall, symbol: str) -> None:
     if not call.pairs.serves((await call.pairs.get(symbol)).instrument):
         raise Problem(404, "UNKNOWN_SYMBOL", f"{symbol} is a perpetual; trade it at /fapi/v1/order")
 
@@ -195,7 +197,9 @@ def signed_fields(request: web.Request, body: bytes) -> tuple[Json, bytes]:
     return fields, SIGNATURE.sub(b"", query.encode(errors="replace")) + SIGNATURE.sub(b"", body)
 
 
-async def authenticate(call: Caller, fields: Json, key: str, payload: bytes | None) -> Caller:
+async def authenticate(
+    call: BinanceCall, fields: Json, key: str, payload: bytes | None
+) -> BinanceCall:
     """The owner of `key`, who must have signed `payload` unless that is None."""
     if not key or not key.isascii():
         detail = "send the API key in the X-MBX-APIKEY header, or as apiKey on a WebSocket"

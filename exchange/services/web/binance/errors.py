@@ -126,7 +126,7 @@ FIELD_CODES = [
 ]
 
 
-class Refusal(Problem):
+class BinanceError(Problem):
     """A failed request with its own Binance error code. `data` goes into the error object.
 
     If its text is Binance's exact message, `cause` says more.
@@ -144,9 +144,9 @@ class Refusal(Problem):
 def futures_problem(error: Exception) -> Problem:
     """An error with the code of the futures API, where that differs from spot."""
     problem = problem_of(error)
-    if isinstance(problem, Refusal) or problem.code not in FUTURES_CODES:
+    if isinstance(problem, BinanceError) or problem.code not in FUTURES_CODES:
         return problem
-    return Refusal(FUTURES_CODES[problem.code], problem.code, problem.detail)
+    return BinanceError(FUTURES_CODES[problem.code], problem.code, problem.detail)
 
 
 def binance_error(problem: Problem, rejected: int = 0) -> tuple[int, dict[str, object]]:
@@ -160,7 +160,7 @@ def binance_error(problem: Problem, rejected: int = 0) -> tuple[int, dict[str, o
         error["msg"] = problem.detail.removeprefix(f"{TEXT[RejectReason.INSUFFICIENT_CASH]}: ")
     if message:
         error["detail"] = QUERY_FIRST if message == UNKNOWN_OUTCOME else problem.detail
-    if isinstance(problem, Refusal):
+    if isinstance(problem, BinanceError):
         error |= {"detail": problem.cause} if problem.cause else {}
         return problem.status, error | ({} if problem.data is None else {"data": problem.data})
     return 400 if problem.status in BAD_REQUESTS else problem.status, error
@@ -168,7 +168,7 @@ def binance_error(problem: Problem, rejected: int = 0) -> tuple[int, dict[str, o
 
 def _code(problem: Problem, rejected: int) -> tuple[int, str]:
     reason = problem.code
-    if isinstance(problem, Refusal):
+    if isinstance(problem, BinanceError):
         return problem.number, ""
     if reason == "INVALID_FIELD":
         return next((code for form, code in FIELD_CODES if form.match(problem.detail)), -1130), ""
@@ -206,7 +206,7 @@ def is_dialect(request: web.Request) -> bool:
     return bool(PATHS.match(path)) or is_futures_path(path) or "X-MBX-APIKEY" in request.headers
 
 
-def not_served(what: str, status: int = 400) -> Refusal:
+def not_served(what: str, status: int = 400) -> BinanceError:
     """The error for an operation that the dialect does not have."""
     detail = f"{what} is not served; docs/trading/binance.md and binance-futures.md list what is"
-    return Refusal(UNSUPPORTED, "NOT_SERVED", detail, status=status)
+    return BinanceError(UNSUPPORTED, "NOT_SERVED", detail, status=status)

@@ -6,7 +6,7 @@ from exchange.model.notation.decimals import decimal_places, decimal_text
 from exchange.model.orders.order_limits import CONTINGENT_MAX, TRANCHES_MAX, WHOLE_BP
 from exchange.model.units import PRICE_MAX
 from exchange.services.runtime import Permission
-from exchange.services.web.binance.endpoints import Caller, Json, endpoint
+from exchange.services.web.binance.endpoints import BinanceCall, Json, endpoint
 from exchange.services.web.binance.order_shapes import ORDER_TYPES, STP_MODES, STP_NAMES
 from exchange.services.web.binance.pairs import PLACES, Pair
 from exchange.services.web.binance.selection import OneSymbol, Symbols, status_of
@@ -17,20 +17,20 @@ BP_DECIMALS = 4
 
 @endpoint("GET /fapi/v1/ping", "ping")
 @endpoint("GET ping", "ping")
-async def ping(_: Caller) -> Json:
+async def ping(_: BinanceCall) -> Json:
     """Test the connection."""
     return {}
 
 
 @endpoint("GET /fapi/v1/time", "time")
 @endpoint("GET time", "time")
-async def server_time(call: Caller) -> Json:
+async def server_time(call: BinanceCall) -> Json:
     """The clock that signed requests are checked against."""
     return {"serverTime": call.style.now()}
 
 
 @endpoint("GET /sapi/v1/system/status")
-async def system_status(call: Caller) -> Json:
+async def system_status(call: BinanceCall) -> Json:
     """Whether orders are taken."""
     is_live = await is_any_live(call.gateway.monitors.values())
     return {"status": int(not is_live), "msg": "normal" if is_live else "system_maintenance"}
@@ -38,19 +38,19 @@ async def system_status(call: Caller) -> Json:
 
 @endpoint("GET /sapi/v1/margin/allPairs")
 @endpoint("GET /sapi/v1/margin/isolated/allPairs")
-async def no_margin_pairs(_: Caller) -> list[Json]:
+async def no_margin_pairs(_: BinanceCall) -> list[Json]:
     """Clients ask for these while loading markets; the dialect offers none."""
     return []
 
 
 @endpoint("GET /dapi/v1/exchangeInfo")
-async def no_inverse_futures(call: Caller) -> Json:
+async def no_inverse_futures(call: BinanceCall) -> Json:
     """Clients ask for these while loading markets; no contract is margined in its base asset."""
     return {"timezone": "UTC", "serverTime": call.style.now(), "symbols": []}
 
 
 @endpoint("GET exchangeInfo", "exchangeInfo")
-async def exchange_info(call: Caller, params: Symbols) -> Json:
+async def exchange_info(call: BinanceCall, params: Symbols) -> Json:
     """Instruments and their filters."""
     rate = {
         "rateLimitType": "RAW_REQUESTS",
@@ -70,14 +70,14 @@ async def exchange_info(call: Caller, params: Symbols) -> Json:
 
 
 @endpoint("GET myFilters", "myFilters", Permission.ACCOUNT_READ)
-async def my_filters(call: Caller, params: OneSymbol) -> Json:
+async def my_filters(call: BinanceCall, params: OneSymbol) -> Json:
     """The filters of one instrument."""
     filters = _filters(await call.pairs.get(params.symbol))
     return {"exchangeFilters": [], "symbolFilters": filters, "assetFilters": []}
 
 
 @endpoint("GET referencePrice", "referencePrice")
-async def reference_price(call: Caller, params: OneSymbol) -> Json:
+async def reference_price(call: BinanceCall, params: OneSymbol) -> Json:
     """The price around which PERCENT_PRICE lies."""
     await call.ctx.sync()
     pair = await call.pairs.get(params.symbol)

@@ -14,7 +14,7 @@ from exchange.services.web.binance.movements import (
     Movements,
     SpotChange,
 )
-from exchange.services.web.binance.pairs import Spellings
+from exchange.services.web.binance.pairs import PairsByStyle
 from exchange.services.web.config import Config
 from exchange.services.web.gateway import Gateway
 from exchange.services.web.rate_limit import RateLimit
@@ -33,7 +33,7 @@ class DialectGateway(Gateway):
 
     def __init__(self, ctx: Context[Config], url: str) -> None:
         super().__init__(ctx, url)
-        self.spellings = Spellings(ctx)
+        self.spellings = PairsByStyle(ctx)
         self.listen_keys = ListenKeys(ctx, self.hub)
         self.movements = Movements[SpotChange](ctx, *get_args(SpotChange))
         self.futures_movements = Movements[FuturesChange](ctx, *get_args(FuturesChange))

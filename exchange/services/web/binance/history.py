@@ -17,7 +17,7 @@ from exchange.services.runtime import Permission
 from exchange.services.runtime.lookups import timestamp
 from exchange.services.runtime.peers.order_history import OrderHistory
 from exchange.services.web.binance import shapes
-from exchange.services.web.binance.endpoints import Caller, Json, end_ns, endpoint, start_ns
+from exchange.services.web.binance.endpoints import BinanceCall, Json, end_ns, endpoint, start_ns
 from exchange.services.web.binance.order_shapes import fill_fields
 from exchange.services.web.binance.orders import record_fields
 from exchange.services.web.binance.pairs import Pair
@@ -80,7 +80,7 @@ async def _select(
 
 
 @endpoint("GET allOrders", "allOrders", Permission.ACCOUNT_READ)
-async def all_orders(call: Caller, params: Orders) -> list[Json]:
+async def all_orders(call: BinanceCall, params: Orders) -> list[Json]:
     """Open and finished orders."""
     pair, has_id = await call.pairs.get(params.symbol), params.order_id is not None
     request = pb.ListOrderHistoryRequest(
@@ -95,12 +95,12 @@ async def all_orders(call: Caller, params: Orders) -> list[Json]:
 
 
 @endpoint("GET myTrades", "myTrades", Permission.ACCOUNT_READ)
-async def my_trades(call: Caller, params: MyTrades) -> list[Json]:
+async def my_trades(call: BinanceCall, params: MyTrades) -> list[Json]:
     """Fills as they stand: corrected ones amended, busted ones left out."""
     return [fill_fields(*one) for one in await fills(call, params)]
 
 
-async def fills(call: Caller, params: MyTrades) -> list[tuple[Pair, ExecutionReport]]:
+async def fills(call: BinanceCall, params: MyTrades) -> list[tuple[Pair, ExecutionReport]]:
     """The reports of `my_trades`, each with the units of its time."""
     pair = await call.pairs.get(params.symbol)
     request = pb.ListFillsRequest(
@@ -117,7 +117,7 @@ async def fills(call: Caller, params: MyTrades) -> list[tuple[Pair, ExecutionRep
 
 @endpoint("GET /fapi/v1/aggTrades")
 @endpoint("GET aggTrades", "trades.aggregate")
-async def aggregate_trades(call: Caller, params: Trades) -> list[Json]:
+async def aggregate_trades(call: BinanceCall, params: Trades) -> list[Json]:
     """Trades that stand, joined by taker and price. An aggregate has its first trade's id."""
     return await _trades(call, params, joins=True)
 
@@ -126,13 +126,13 @@ async def aggregate_trades(call: Caller, params: Trades) -> list[Json]:
 @endpoint("GET /fapi/v1/historicalTrades")
 @endpoint("GET trades", "trades.recent")
 @endpoint("GET historicalTrades", "trades.historical")
-async def trades(call: Caller, params: Trades) -> list[Json]:
+async def trades(call: BinanceCall, params: Trades) -> list[Json]:
     """Trades that stand."""
     rows = await _trades(call, params, joins=False)
     return [{name: row[letter] for name, letter in TRADE_NAMES.items()} for row in rows]
 
 
-async def _trades(call: Caller, params: Trades, *, joins: bool) -> list[Json]:
+async def _trades(call: BinanceCall, params: Trades, *, joins: bool) -> list[Json]:
     pair, first_id = await call.pairs.get(params.symbol), _from_id(params.from_id)
     params = msgspec.structs.replace(params, limit=params.row_count(call))
     # The trade before the first one shows whether that is in the middle of an aggregate.
@@ -164,7 +164,7 @@ async def _trades(call: Caller, params: Trades, *, joins: bool) -> list[Json]:
 
 
 async def _read_trades(
-    call: Caller, pair: Pair, request: pb.ListTradeHistoryRequest
+    call: BinanceCall, pair: Pair, request: pb.ListTradeHistoryRequest
 ) -> AsyncGenerator[tuple[Pair, Trade], None]:
     """A venue without the orders service has the newest trades on its nodes."""
     history = OrderHistory(call.ctx, call.ctx.client)

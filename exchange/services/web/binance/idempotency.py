@@ -8,12 +8,12 @@ from hashlib import sha256
 
 from exchange.client import OutcomeUnknownError, UnavailableError, new_id
 from exchange.model.venue.editions import default_of
-from exchange.services.web.binance.endpoints import Caller
+from exchange.services.web.binance.endpoints import BinanceCall
 from exchange.services.web.problems import Problem
 
 
 @contextmanager
-def keyed(call: Caller, field: str, given: str) -> Iterator[str]:
+def keyed(call: BinanceCall, field: str, given: str) -> Iterator[str]:
     """The caller's key, or one made for this request. An unknown outcome names it."""
     key = given or new_id()
     if not given and call.signed and default_of(call.ctx.home.directory.edition, "binance_resends"):

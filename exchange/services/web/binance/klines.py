@@ -11,13 +11,13 @@ from exchange.client import AsyncClient, ClientError
 from exchange.errors import invalid
 from exchange.feeds.market.candles import Bar, merged
 from exchange.model.units import NS_PER_MS, TIMESTAMP_MAX_NS
-from exchange.services.web.binance.endpoints import Caller, Json, end_ns, endpoint, start_ns
+from exchange.services.web.binance.endpoints import BinanceCall, Json, end_ns, endpoint, start_ns
 from exchange.services.web.binance.intervals import Interval
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import PublicPeriod
 from exchange.services.web.binance.shapes import Updates, event
 from exchange.services.web.decoding import Name
-from exchange.services.web.streaming.topic import Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicUpdate
 from exchange.services.web.streaming.upstream import within
 
 PAGE = 5000
@@ -82,7 +82,7 @@ async def parts_between(
 @endpoint("GET klines", "klines")
 @endpoint("GET uiKlines", "uiKlines")
 async def klines(
-    call: Caller, params: Klines, basis: CandleBasis = CANDLE_BASIS_UNSPECIFIED
+    call: BinanceCall, params: Klines, basis: CandleBasis = CANDLE_BASIS_UNSPECIFIED
 ) -> list[list[object]]:
     """Klines that open within the period."""
     pair, client = await call.pairs.get(params.symbol), call.ctx.reader
@@ -233,8 +233,8 @@ async def updates(pair: Pair, interval: Interval, topic: Topic) -> Updates:
             start = interval.start_ns(interval.number(newest))
             parts[:0] = await parts_between(topic.client, pair, interval, start, newest)
         state = KlineEvents(pair, interval, time.time_ns() - grace_ns)
-        yield Update(state.begin(parts))
+        yield TopicUpdate(state.begin(parts))
         while True:
             events = state.take(map(_bar, await within(stream, GRACE_MS / 1000)))
             if events := events + state.advance(time.time_ns() - grace_ns):
-                yield Update(events)
+                yield TopicUpdate(events)

@@ -23,7 +23,7 @@ from exchange.model.store.namespaces import LISTEN_KEYS as NAMESPACE
 from exchange.rpc.access.identities import Identities, hash_secret
 from exchange.services.runtime import Context, Principal
 from exchange.services.web.problems import Problem
-from exchange.services.web.streaming.hub import Hub
+from exchange.services.web.streaming.hub import WebSocketHub
 
 LIFETIME_S = 3600
 SLACK_S = 60
@@ -33,7 +33,7 @@ RECHECK_S = 0.5
 NAME_CHARS, PROOF_CHARS = 24, 36
 
 
-class Grant(msgspec.Struct, frozen=True, omit_defaults=True):
+class ListenKeyRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     """The stored record of a Binance listen key.
 
     `rights` are those of the API key when it was issued.
@@ -49,7 +49,7 @@ class Grant(msgspec.Struct, frozen=True, omit_defaults=True):
 class ListenKeys:
     """Issues the listen keys of Binance's user data streams, and ends their connections."""
 
-    def __init__(self, ctx: Context[Any], hub: Hub) -> None:
+    def __init__(self, ctx: Context[Any], hub: WebSocketHub) -> None:
         self._ctx, self._hub = ctx, hub
         self._streaming: set[tuple[str, Principal]] = set()
         ctx.spawn(self._keep_checking())
@@ -61,7 +61,9 @@ class ListenKeys:
         while True:
             grant, expires = self._grant(name), int(time.time()) + LIFETIME_S + SLACK_S
             if grant is None or grant.rights != owner.rights:
-                grant = Grant(owner.credential, owner.rights, secrets.token_hex(16), 0, is_futures)
+                grant = ListenKeyRecord(
+                    owner.credential, owner.rights, secrets.token_hex(16), 0, is_futures
+                )
             if grant.expires > expires - SLACK_S:
                 return self._key(grant)
             value = msgspec.json.encode(msgspec.structs.replace(grant, expires=expires))
@@ -104,22 +106,22 @@ class ListenKeys:
         await self._ctx.home.sync()
         self._close_ended()
 
-    async def _find(self, key: str) -> Grant:
+    async def _find(self, key: str) -> ListenKeyRecord:
         if len(key) == NAME_CHARS + PROOF_CHARS:
             await self._ctx.auth.catch_up()  # another copy may have just issued or ended it
         if (grant := self._valid(key)) is None:
             raise _unknown()
         return grant
 
-    def _valid(self, key: str) -> Grant | None:
+    def _valid(self, key: str) -> ListenKeyRecord | None:
         grant = self._grant(key[:NAME_CHARS]) if key.isascii() else None
         return grant if grant and hmac.compare_digest(self._key(grant), key) else None
 
-    def _grant(self, name: str) -> Grant | None:
-        grant = self._ctx.records.decoded(NAMESPACE, name, Grant)
+    def _grant(self, name: str) -> ListenKeyRecord | None:
+        grant = self._ctx.records.decoded(NAMESPACE, name, ListenKeyRecord)
         return grant if grant and grant.expires > time.time() else None
 
-    def _key(self, grant: Grant) -> str:
+    def _key(self, grant: ListenKeyRecord) -> str:
         found = None
         with suppress(UnreadableRecord):  # its owner is refused anyway
             found = Identities(self._ctx.records).credential(grant.credential)

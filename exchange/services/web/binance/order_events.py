@@ -12,7 +12,7 @@ from exchange.client import NotFoundError
 from exchange.client.messages import ExecutionReport, Order
 from exchange.model.enums import ExecType
 from exchange.services.runtime.shard import while_up
-from exchange.services.web.binance.endpoints import Caller, Json
+from exchange.services.web.binance.endpoints import BinanceCall, Json
 from exchange.services.web.binance.order_lists import list_fields
 from exchange.services.web.binance.order_shapes import CONDITIONAL_NAMES, fill_fields, order_fields
 from exchange.services.web.binance.pairs import Pair
@@ -45,7 +45,7 @@ EXECUTIONS: dict[int, str] = {
 
 
 @dataclass(slots=True)
-class _Open:
+class _OpenOrder:
     """The facts of an open order that Binance repeats in each event, and the engine sends once.
 
     `working_ns` is 0 while the order waits for its trigger or its entry.
@@ -57,7 +57,7 @@ class _Open:
     is_suspended: bool
 
     @classmethod
-    def of(cls, row: Row) -> _Open:
+    def of(cls, row: Row) -> _OpenOrder:
         is_suspended = row.ord_status == api.ORD_STATUS_SUSPENDED
         if isinstance(row, Order):
             since, is_waiting = row.entry_time.ToNanoseconds(), row.is_waiting
@@ -66,7 +66,7 @@ class _Open:
         return cls(since, 0 if is_waiting or is_suspended else since, row.terms, is_suspended)
 
 
-async def orders_at_start(call: Caller, topic: Topic) -> list[Order]:
+async def orders_at_start(call: BinanceCall, topic: Topic) -> list[Order]:
     """They save a query at each one's first event, so none will do while a shard is down."""
     listing = topic.client.list_orders(
         member=call.member(), account=account_of(call), live_only=True, limit=OPEN_ORDERS_MAX
@@ -77,9 +77,9 @@ async def orders_at_start(call: Caller, topic: Topic) -> list[Order]:
 class OrderEvents:
     """Turns one account's execution reports into Binance's order and order list events."""
 
-    def __init__(self, call: Caller, open_orders: list[Order]) -> None:
+    def __init__(self, call: BinanceCall, open_orders: list[Order]) -> None:
         self._call = call
-        self._orders = {order_id(row): _Open.of(row) for row in open_orders}
+        self._orders = {order_id(row): _OpenOrder.of(row) for row in open_orders}
         self._lists: defaultdict[int, dict[int, Row]] = defaultdict(dict)
         for row in open_orders:
             if list_id(row) != NO_LIST:
@@ -94,7 +94,7 @@ class OrderEvents:
 
     async def changes(
         self, reports: list[ExecutionReport]
-    ) -> AsyncIterator[tuple[Pair, ExecutionReport, _Open]]:
+    ) -> AsyncIterator[tuple[Pair, ExecutionReport, _OpenOrder]]:
         """The reports that have an event in the caller's API, with their terms."""
         for report, has_event in _with_terms(reports):
             known = await self._follow(report)
@@ -102,16 +102,16 @@ class OrderEvents:
                 yield pair.at(report), report, known
             known.is_suspended = report.ord_status == api.ORD_STATUS_SUSPENDED
 
-    async def _follow(self, report: ExecutionReport) -> _Open:
+    async def _follow(self, report: ExecutionReport) -> _OpenOrder:
         key = order_id(report)
         if report.exec_type == api.EXEC_TYPE_NEW:
-            self._orders[key] = _Open.of(report)
+            self._orders[key] = _OpenOrder.of(report)
         elif key not in self._orders:  # it ended or changed while the stream was starting
             row: Row = report
             with suppress(NotFoundError):
                 client, member = self._call.ctx.client, self._call.member()
                 row = await client.get_order(order_id=report.order_id, member=member)
-            self._orders[key] = _Open.of(row)
+            self._orders[key] = _OpenOrder.of(row)
         known = self._orders[key] if report.leaves_qty else self._orders.pop(key)
         if report.HasField("terms"):
             known.terms = report.terms
@@ -156,7 +156,7 @@ def _with_terms(reports: list[ExecutionReport]) -> list[tuple[ExecutionReport, b
     return merged
 
 
-def _execution(pair: Pair, report: ExecutionReport, known: _Open) -> Json:
+def _execution(pair: Pair, report: ExecutionReport, known: _OpenOrder) -> Json:
     style, order, kind = pair.style, order_fields(pair, report), EXECUTIONS[report.exec_type]
     fields = {
         **event("executionReport", pair),

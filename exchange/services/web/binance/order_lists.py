@@ -16,16 +16,16 @@ from exchange.api.v1.order_history_service_pb2 import ListOrderHistoryRequest, O
 from exchange.errors import invalid
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import orders
-from exchange.services.web.binance.endpoints import Caller, Json, endpoint
+from exchange.services.web.binance.endpoints import BinanceCall, Json, endpoint
 from exchange.services.web.binance.errors import (
     BAD_COMBINATION,
     CANCEL_REJECTED,
     ORDER_REJECTED,
     PARTLY_FAILED,
-    Refusal,
+    BinanceError,
 )
 from exchange.services.web.binance.history import bound
-from exchange.services.web.binance.list_requests import Leg, ListRequest
+from exchange.services.web.binance.list_requests import ListLeg, ListRequest
 from exchange.services.web.binance.order_shapes import canceled_fields
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import OneSymbol, Window
@@ -37,11 +37,11 @@ from exchange.services.web.trading.checks import check_order
 from exchange.services.web.trading.list_entry import place_list
 from exchange.services.web.trading.lists import (
     OPEN,
-    Found,
-    Linked,
+    ExistingOrder,
+    LinkedOrder,
     Outcome,
     PartlyFailed,
-    Sent,
+    PlacedOrder,
     cancel_each,
     row_of,
 )
@@ -88,12 +88,12 @@ def list_fields(pair: Pair, rows: Sequence[Row]) -> Json:
     }
 
 
-async def _fields(call: Caller, records: Records) -> Json:
+async def _fields(call: BinanceCall, records: Records) -> Json:
     pair = await call.pairs.get(records[0].order.symbol)
     return list_fields(pair, [record.order for record in records])
 
 
-async def _open_lists(call: Caller, symbol: str = "") -> list[Records]:
+async def _open_lists(call: BinanceCall, symbol: str = "") -> list[Records]:
     """The open orders of each open list. They come from the nodes, so no cancel needs the store."""
     lists: defaultdict[int, Records] = defaultdict(list)
     for row in await list_open(call, symbol):
@@ -102,12 +102,12 @@ async def _open_lists(call: Caller, symbol: str = "") -> list[Records]:
     return [sorted(own, key=lambda one: read_tags(one.order.tags).leg) for own in lists.values()]
 
 
-async def _whole(call: Caller, some: Records) -> Records:
+async def _whole(call: BinanceCall, some: Records) -> Records:
     is_whole = len(some) == read_tags(some[0].order.tags).legs
     return some if is_whole else await legs_of(call, some[0])
 
 
-async def _find(call: Caller, symbol: str, number: int | None, name: str) -> OrderRecord:
+async def _find(call: BinanceCall, symbol: str, number: int | None, name: str) -> OrderRecord:
     """One order of a list."""
     if number:
         record = await find(call, symbol, number, "")
@@ -129,10 +129,10 @@ async def _find(call: Caller, symbol: str, number: int | None, name: str) -> Ord
     raise Problem(404, "UNKNOWN_ORDER", f"there is no order list {name!r}")
 
 
-async def _response(call: Caller, pair: Pair, one: Outcome) -> Json:
-    if isinstance(one, Sent):
+async def _response(call: BinanceCall, pair: Pair, one: Outcome) -> Json:
+    if isinstance(one, PlacedOrder):
         return orders.sent_fields(pair, one.command, await retries.with_fills(call, one.reports))
-    if isinstance(one, Found):
+    if isinstance(one, ExistingOrder):
         return await orders.found_fields(call, pair, one.record)
     if one.report:
         return canceled_fields(pair, one.report, one.request_id, one.record.order)
@@ -141,13 +141,15 @@ async def _response(call: Caller, pair: Pair, one: Outcome) -> Json:
 
 
 async def _place(
-    call: Caller, fields: Json, kind: str, read: Callable[[ListRequest], list[Leg]]
+    call: BinanceCall, fields: Json, kind: str, read: Callable[[ListRequest], list[ListLeg]]
 ) -> Json:
     symbol = convert({name: fields[name] for name in fields.keys() & {"symbol"}}, OneSymbol).symbol
     pair = await call.pairs.get(symbol)
     request = ListRequest(fields, pair, call.account())
     legs = [
-        Linked(command, parent, other, params.new_client_order_id, orders.own_tags(call, command))
+        LinkedOrder(
+            command, parent, other, params.new_client_order_id, orders.own_tags(call, command)
+        )
         for params, command, parent, other in read(request)
     ]
     for leg in legs:
@@ -156,7 +158,7 @@ async def _place(
         placed = await place_list(call, pair, legs, kind, name=request.name, reuses_ids=True)
     except PartlyFailed as error:
         data = {"orderReports": [await _response(call, pair, one) for one in error.outcomes]}
-        raise Refusal(PARTLY_FAILED, error.code, error.detail, status=409, data=data) from None
+        raise BinanceError(PARTLY_FAILED, error.code, error.detail, status=409, data=data) from None
     reports = [await _response(call, pair, one) for one in placed]
     is_open = any(row_of(one).ord_status in OPEN for one in placed)
     return {
@@ -174,7 +176,7 @@ async def _place(
     }
 
 
-async def _cancel_list(call: Caller, pair: Pair, number: int, request_id: str) -> Json:
+async def _cancel_list(call: BinanceCall, pair: Pair, number: int, request_id: str) -> Json:
     for records in await _open_lists(call, pair.symbol):
         if list_id(records[0].order) == number:
             canceled = await cancel_each(call, pair, records, request_id)
@@ -187,7 +189,7 @@ async def _cancel_list(call: Caller, pair: Pair, number: int, request_id: str) -
     raise Problem(409, "TOO_LATE", f"order list {number} has ended")
 
 
-async def cancel_with(call: Caller, pair: Pair, record: OrderRecord, request_id: str) -> Json:
+async def cancel_with(call: BinanceCall, pair: Pair, record: OrderRecord, request_id: str) -> Json:
     """Cancel the list of an order. The answer has the fields of both."""
     answer = await _cancel_list(call, pair, list_id(record.order), request_id)
     for report in answer["orderReports"]:
@@ -197,31 +199,31 @@ async def cancel_with(call: Caller, pair: Pair, record: OrderRecord, request_id:
 
 
 @endpoint("POST orderList/oco", "orderList.place.oco", Permission.TRADE, ORDER_REJECTED)
-async def place_oco(call: Caller, params: Json) -> Json:
+async def place_oco(call: BinanceCall, params: Json) -> Json:
     """Two orders, of which the first to trade cancels the other."""
     return await _place(call, params, "OCO", ListRequest.oco)
 
 
 @endpoint("POST order/oco", "orderList.place", Permission.TRADE, ORDER_REJECTED)
-async def place_former_oco(call: Caller, params: Json) -> Json:
+async def place_former_oco(call: BinanceCall, params: Json) -> Json:
     """Place an OCO list that is given in Binance's older parameters."""
     return await _place(call, params, "OCO", ListRequest.former_oco)
 
 
 @endpoint("POST orderList/oto", "orderList.place.oto", Permission.TRADE, ORDER_REJECTED)
-async def place_oto(call: Caller, params: Json) -> Json:
+async def place_oto(call: BinanceCall, params: Json) -> Json:
     """An entry with one exit."""
     return await _place(call, params, "OTO", ListRequest.oto)
 
 
 @endpoint("POST orderList/otoco", "orderList.place.otoco", Permission.TRADE, ORDER_REJECTED)
-async def place_otoco(call: Caller, params: Json) -> Json:
+async def place_otoco(call: BinanceCall, params: Json) -> Json:
     """An entry with two exits."""
     return await _place(call, params, "OTO", ListRequest.otoco)
 
 
 @endpoint("DELETE orderList", "orderList.cancel", Permission.TRADE, CANCEL_REJECTED)
-async def cancel(call: Caller, params: ListCancel) -> Json:
+async def cancel(call: BinanceCall, params: ListCancel) -> Json:
     """Cancel the open orders of a list."""
     pair = await call.pairs.get(params.symbol)
     record = await _find(call, pair.symbol, params.order_list_id, params.list_client_order_id)
@@ -229,23 +231,23 @@ async def cancel(call: Caller, params: ListCancel) -> Json:
 
 
 @endpoint("GET orderList", "orderList.status", Permission.ACCOUNT_READ)
-async def query(call: Caller, params: ListQuery) -> Json:
+async def query(call: BinanceCall, params: ListQuery) -> Json:
     """One list."""
     record = await _find(call, "", params.order_list_id, params.orig_client_order_id)
     return await _fields(call, await legs_of(call, record))
 
 
 @endpoint("GET openOrderList", "openOrderLists.status", Permission.ACCOUNT_READ)
-async def open_lists(call: Caller) -> list[Json]:
+async def open_lists(call: BinanceCall) -> list[Json]:
     """Lists with an order that can still trade."""
     return [await _fields(call, await _whole(call, some)) for some in await _open_lists(call)]
 
 
 @endpoint("GET allOrderList", "allOrderLists", Permission.ACCOUNT_READ)
-async def all_lists(call: Caller, params: Lists) -> list[Json]:
+async def all_lists(call: BinanceCall, params: Lists) -> list[Json]:
     """Open and finished lists, oldest first."""
     if params.from_id is not None and (params.start_time, params.end_time) != (None, None):
-        raise Refusal(BAD_COMBINATION, "INVALID_FIELD", "send fromId or a period, not both")
+        raise BinanceError(BAD_COMBINATION, "INVALID_FIELD", "send fromId or a period, not both")
     request = ListOrderHistoryRequest(from_order_id=params.from_id)
     if not bound(request, params, has_id=params.from_id is not None):
         return []

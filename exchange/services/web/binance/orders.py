@@ -13,7 +13,7 @@ from exchange.api.v1.order_history_service_pb2 import OrderRecord
 from exchange.client import new_id
 from exchange.client.messages import Order
 from exchange.protocols.gateway_link.conversions import AnyOrder
-from exchange.services.web.binance.endpoints import Caller, Json
+from exchange.services.web.binance.endpoints import BinanceCall, Json
 from exchange.services.web.binance.order_shapes import (
     STP_NAMES,
     canceled_fields,
@@ -60,7 +60,7 @@ def is_retry_of(command: pb.NewOrder, order: Order) -> bool:
     )
 
 
-def own_tags(call: Caller, command: AnyOrder) -> Tags:
+def own_tags(call: BinanceCall, command: AnyOrder) -> Tags:
     """A command's tags. Under the Binance profile they make it differ from every other request.
 
     The engine then refuses its id while an order is open under it, and frees it afterwards (R10.5).
@@ -82,7 +82,7 @@ def as_response(pair: Pair, record: OrderRecord) -> Json:
     return fields | {"transactTime": fields["updateTime"], "fills": []}
 
 
-async def found_fields(call: Caller, pair: Pair, record: OrderRecord) -> Json:
+async def found_fields(call: BinanceCall, pair: Pair, record: OrderRecord) -> Json:
     """An order that a retry has found, as the response to its placement."""
     fields = record_fields(pair, record)
     caused = await retries.taker_fills(call, record.order, record.order.entry_time.ToNanoseconds())
@@ -96,7 +96,7 @@ def entry_times(pair: Pair, reports: Reports, *names: str) -> Json:
     return dict.fromkeys(names, pair.style.time(transact_ns(first))) if first.poss_dup else {}
 
 
-async def submit(call: Caller, pair: Pair, command: AnyOrder, *, is_named: bool) -> Reports:
+async def submit(call: BinanceCall, pair: Pair, command: AnyOrder, *, is_named: bool) -> Reports:
     """Place an order. If the client has named it, it may take the id of a finished one."""
     reuses_id = is_named and call.follows_binance("binance_reuses_ids")
     if is_named and call.gateway.takes_no_retries:
@@ -118,13 +118,13 @@ def sent_fields(pair: Pair, command: AnyOrder, reports: Reports) -> Json:
     }
 
 
-async def send(call: Caller, pair: Pair, command: AnyOrder, *, is_named: bool) -> Json:
+async def send(call: BinanceCall, pair: Pair, command: AnyOrder, *, is_named: bool) -> Json:
     """`submit`, with the answer of the spot API."""
     reports = await submit(call, pair, command, is_named=is_named)
     return sent_fields(pair, command, await retries.with_fills(call, reports))
 
 
-async def cancel(call: Caller, pair: Pair, record: OrderRecord, request_id: str = "") -> Json:
+async def cancel(call: BinanceCall, pair: Pair, record: OrderRecord, request_id: str = "") -> Json:
     """`withdraw`, with the answer of the spot API."""
     request_id = request_id or new_id()
     return canceled_fields(pair, await withdraw(call, record, request_id), request_id, record.order)

@@ -267,7 +267,7 @@ class Perpetuals(Pairs):
         return row if row and self.serves(row) else None
 
 
-class Spellings:
+class PairsByStyle:
     """Caches the Binance dialect's instrument look-ups for each `Style`."""
 
     def __init__(self, ctx: Context[Any]) -> None:

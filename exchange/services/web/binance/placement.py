@@ -13,7 +13,7 @@ from exchange.model.notation.decimals import INT64_MAX, field_units
 from exchange.model.notation.spelling import one_of
 from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX
 from exchange.protocols.gateway_link.conversions import AnyOrder
-from exchange.services.web.binance.errors import NOT_REQUIRED, UNSUPPORTED_COMBINATION, Refusal
+from exchange.services.web.binance.errors import NOT_REQUIRED, UNSUPPORTED_COMBINATION, BinanceError
 from exchange.services.web.binance.order_shapes import ORDER_TYPES, STP_MODES
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import OneSymbol
@@ -24,7 +24,7 @@ from exchange.services.web.trading.tags import Tags
 LIFETIMES = ("GTC", "IOC", "FOK")
 
 
-class Placement(OneSymbol, frozen=True):
+class SpotOrderParams(OneSymbol, frozen=True):
     """Parameters of a new order on Binance's spot API.
 
     The response is always FULL, which includes the other two.
@@ -117,7 +117,7 @@ class Placement(OneSymbol, frozen=True):
                 "trailingDelta: a stop-loss trails from its entry on, so leave stopPrice out; "
                 "a take-profit order can start to trail at a stopPrice"
             )
-            raise Refusal(UNSUPPORTED_COMBINATION, "INVALID_FIELD", detail)
+            raise BinanceError(UNSUPPORTED_COMBINATION, "INVALID_FIELD", detail)
         check_given(kind, *terms)
 
 
@@ -128,4 +128,4 @@ def check_given(kind: str, *terms: tuple[str, object, bool]) -> None:
             raise invalid(field, f"is required for {kind}")
         if value is not None and not is_needed:
             detail = f"{field}: this {kind} order takes none; leave it out"
-            raise Refusal(NOT_REQUIRED, "INVALID_FIELD", detail)
+            raise BinanceError(NOT_REQUIRED, "INVALID_FIELD", detail)

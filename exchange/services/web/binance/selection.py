@@ -8,8 +8,8 @@ import msgspec
 
 from exchange.errors import invalid
 from exchange.model.enums import Phase
-from exchange.services.web.binance.endpoints import Caller, Moment
-from exchange.services.web.binance.errors import BAD_COMBINATION, Refusal
+from exchange.services.web.binance.endpoints import BinanceCall, Moment
+from exchange.services.web.binance.errors import BAD_COMBINATION, BinanceError
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.decoding import Limit, Name, Params
 
@@ -24,15 +24,17 @@ STATUSES: dict[int, str] = {
 Status = Literal["TRADING", "HALT", "BREAK"]
 
 
-def status_of(call: Caller, pair: Pair) -> str:
+def status_of(call: BinanceCall, pair: Pair) -> str:
     """The trading phase under Binance's name."""
     return STATUSES.get(call.ctx.directory.phase(pair.instrument.instrument_id), "AUCTION_MATCH")
 
 
-def require_status(call: Caller, pair: Pair, wanted: Status | None) -> Pair:
+def require_status(call: BinanceCall, pair: Pair, wanted: Status | None) -> Pair:
     """Refuse an instrument that does not have the `symbolStatus` of a request."""
     if wanted not in {None, status := status_of(call, pair)}:
-        raise Refusal(-1220, "OTHER_STATUS", f"{pair.name} has the status {status}, not {wanted}")
+        raise BinanceError(
+            -1220, "OTHER_STATUS", f"{pair.name} has the status {status}, not {wanted}"
+        )
     return pair
 
 
@@ -55,10 +57,10 @@ class Symbols(Params, frozen=True, forbid_unknown_fields=False):
     symbols: str | list[str] = ""
     symbol_status: Status | None = None
 
-    async def pairs(self, call: Caller) -> list[Pair]:
+    async def pairs(self, call: BinanceCall) -> list[Pair]:
         """The instruments that are meant."""
         if self.symbol and self.symbols and call.style.is_strict:
-            raise Refusal(BAD_COMBINATION, "INVALID_FIELD", "send symbol or symbols, not both")
+            raise BinanceError(BAD_COMBINATION, "INVALID_FIELD", "send symbol or symbols, not both")
         names = self.symbol or self.symbols
         if isinstance(names, str):
             names = [name.strip('[]" ') for name in names.split(",")] if names else []
@@ -91,7 +93,7 @@ class PublicPeriod(Period, frozen=True, kw_only=True):
 
     limit: Annotated[int, msgspec.Meta(ge=1)] = 500
 
-    def row_count(self, call: Caller, futures_max: int = ROWS_MAX) -> int:
+    def row_count(self, call: BinanceCall, futures_max: int = ROWS_MAX) -> int:
         """Spot gives as many rows as it can. Futures refuses."""
         if not call.style.is_futures:
             return min(self.limit, ROWS_MAX)

@@ -18,7 +18,7 @@ from exchange.services.web.binance import (  # noqa: F401 - importing declares t
     trading,
     wallet,
 )
-from exchange.services.web.binance.endpoints import ENDPOINTS, Caller, Endpoint, signed_fields
+from exchange.services.web.binance.endpoints import ENDPOINTS, BinanceCall, Endpoint, signed_fields
 from exchange.services.web.binance.errors import error_response
 from exchange.services.web.binance.futures import (  # noqa: F401 - as above
     account,
@@ -31,7 +31,7 @@ from exchange.services.web.binance.futures import (  # noqa: F401 - as above
 )
 from exchange.services.web.binance.gateway import DIALECT
 from exchange.services.web.binance.profile import transports
-from exchange.services.web.binance.profile.state import Profile
+from exchange.services.web.binance.profile.state import BinanceProfile
 from exchange.services.web.binance.profile.visit import own_endpoints
 from exchange.services.web.decoding import read_body
 from exchange.services.web.http.responses import json_response
@@ -45,7 +45,7 @@ WEIGHT_HEADERS = (f"X-MBX-USED-WEIGHT-{BURST_S}S", "X-MBX-USED-WEIGHT-1M", "X-MB
 def install(app: web.Application) -> None:
     """Add the REST and WebSocket routes, and watch the countdowns."""
     app.on_startup.append(_watch)
-    profile = Profile.of(app[DIALECT])
+    profile = BinanceProfile.of(app[DIALECT])
     for endpoint in [*ENDPOINTS, *own_endpoints(profile)] if profile else ENDPOINTS:
         handle = partial(_handle, endpoint)
         if profile and transports.covers(endpoint):
@@ -68,7 +68,7 @@ async def _watch(app: web.Application) -> None:
 
 
 async def _handle(endpoint: Endpoint, request: web.Request) -> web.StreamResponse:
-    call = Caller.anonymous(request, request.headers.get("X-MBX-TIME-UNIT", ""))
+    call = BinanceCall.anonymous(request, request.headers.get("X-MBX-TIME-UNIT", ""))
     try:
         fields, payload = signed_fields(request, await read_body(request))
         call = await endpoint.caller(call, fields, request.headers.get("X-MBX-APIKEY", ""), payload)

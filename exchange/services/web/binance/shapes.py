@@ -16,12 +16,12 @@ from exchange.rpc.translate.money import cash_text
 from exchange.services.web.binance.endpoints import Json
 from exchange.services.web.binance.pairs import Pair, Pairs, padded
 from exchange.services.web.market.public_views import PERCENT_DECIMALS, change_percent
-from exchange.services.web.streaming.topic import Update
+from exchange.services.web.streaming.topic import TopicUpdate
 
 TRADE_EVENTS = 2
 """A trade and its fees."""
 
-Updates = AsyncGenerator[Update, None]
+Updates = AsyncGenerator[TopicUpdate, None]
 
 
 def event(kind: str, pair: Pair) -> Json:

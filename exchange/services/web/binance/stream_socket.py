@@ -12,15 +12,15 @@ from aiohttp import web
 from exchange.errors import ClientFault, invalid
 from exchange.services.runtime import Principal
 from exchange.services.web.binance import user_data
-from exchange.services.web.binance.endpoints import Caller, Json
+from exchange.services.web.binance.endpoints import BinanceCall, Json
 from exchange.services.web.binance.errors import binance_error
 from exchange.services.web.binance.futures.market_streams import futures_source
 from exchange.services.web.binance.listen_keys import is_for_futures
 from exchange.services.web.binance.streams import market_source
 from exchange.services.web.decoding import Name, Params, convert, json_object
 from exchange.services.web.problems import Problem, problem_of
-from exchange.services.web.streaming.peer import Peer
-from exchange.services.web.streaming.topic import BARE, Source
+from exchange.services.web.streaming.peer import WebSocketPeer
+from exchange.services.web.streaming.topic import BARE, TopicSource
 from exchange.services.web.websocket import meter
 
 
@@ -37,13 +37,13 @@ class StreamSession:
     On a combined one, each event names its stream.
     """
 
-    def __init__(self, call: Caller, peer: Peer, *, is_combined: bool) -> None:
+    def __init__(self, call: BinanceCall, peer: WebSocketPeer, *, is_combined: bool) -> None:
         self._call = call
         self._peer = peer
         self._is_combined = is_combined
         self._streams: dict[str, str] = {}
 
-    async def subscribe(self, sources: dict[str, Source]) -> None:
+    async def subscribe(self, sources: dict[str, TopicSource]) -> None:
         """Join the topics of streams."""
         hub = self._call.gateway.hub
         for stream, source in sources.items():
@@ -73,7 +73,7 @@ class StreamSession:
         return {"result": None}
 
 
-async def _sources(call: Caller, streams: Iterable[str]) -> dict[str, Source]:
+async def _sources(call: BinanceCall, streams: Iterable[str]) -> dict[str, TopicSource]:
     sources = {}
     for stream in streams:
         if call.style.is_futures and (source := await futures_source(call, stream)):
@@ -89,7 +89,7 @@ async def _sources(call: Caller, streams: Iterable[str]) -> dict[str, Source]:
 
 async def handle(request: web.Request) -> web.StreamResponse:
     """Serve the streams in the URL and those subscribed later. A number in the path is ignored."""
-    call = Caller.anonymous(request, request.query.get("timeUnit", ""))
+    call = BinanceCall.anonymous(request, request.query.get("timeUnit", ""))
     meter(call)
     names = (request.match_info.get("streams") or request.query.get("streams", "")).split("/")
     names += request.query.getall("listenKey", [])

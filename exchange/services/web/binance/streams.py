@@ -14,7 +14,7 @@ from exchange.services.web.binance.intervals import Interval
 from exchange.services.web.binance.pairs import Pair, Pairs
 from exchange.services.web.binance.shapes import Updates, event
 from exchange.services.web.binance.tickers import day_fields
-from exchange.services.web.streaming.topic import Source, Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicSource, TopicUpdate
 from exchange.services.web.streaming.upstream import batches, book_updates, paced
 
 TICKER_S = 1.0
@@ -36,20 +36,20 @@ def topic_name(pairs: Pairs, name: str) -> str:
     return "/".join([name, *(f"{part:d}" for part in pairs.style)])
 
 
-def new_events(update: Update, before: Update | None) -> list[object]:
+def new_events(update: TopicUpdate, before: TopicUpdate | None) -> list[object]:
     """Render a stream of events, in which a new subscriber gets nothing at first."""
     return update.data if before else []
 
 
-def _current(update: Update, before: Update | None) -> list[object]:
+def _current(update: TopicUpdate, before: TopicUpdate | None) -> list[object]:
     """Render a stream of states, in which a new subscriber gets the last one."""
     return list(update.data if before else update.data[-1:])
 
 
-async def market_source(pairs: Pairs, stream: str) -> Source:
+async def market_source(pairs: Pairs, stream: str) -> TopicSource:
     """The source of a stream name."""
     if found := re.fullmatch(r"!(ticker|miniTicker)@arr", stream):
-        return Source(
+        return TopicSource(
             topic_name(pairs, stream),
             partial(_tickers, pairs, (), found[1]),
             lambda update, _: [update.data],
@@ -60,7 +60,7 @@ async def market_source(pairs: Pairs, stream: str) -> Source:
         kinds = "depth, depth20, trade, aggTrade, ticker, miniTicker, bookTicker, kline_1m"
         raise invalid("stream", f"{stream[:60]!r} is not SYMBOL@KIND with a kind of {kinds}")
     pair, kind, zone = await pairs.get(found[1]), found[2], found[3] or "0"
-    source = partial(Source, topic_name(pairs, f"{pair.symbol}@{kind}@{zone}"))
+    source = partial(TopicSource, topic_name(pairs, f"{pair.symbol}@{kind}@{zone}"))
     if kind == "depth":
         return source(partial(depth.diffs, pairs, pair.symbol), new_events, conflate=False)
     if kind.startswith("depth"):
@@ -77,7 +77,7 @@ async def market_source(pairs: Pairs, stream: str) -> Source:
     return source(partial(_trades, pairs, pair, kind), new_events, conflate=False)
 
 
-def _top_levels(pair: Pair, update: Update, before: Update | None) -> list[object]:
+def _top_levels(pair: Pair, update: TopicUpdate, before: TopicUpdate | None) -> list[object]:
     if pair.style.is_futures:
         ids = depth.futures_ids(pair, (before or update).seq, update.seq)
         sides = {"b": update.snapshot.bids, "a": update.snapshot.asks}
@@ -100,13 +100,13 @@ async def _trades(pairs: Pairs, pair: Pair, kind: str, topic: Topic) -> Updates:
                 trades = [shapes.abbreviated(row, "t=a p=p q=q T=T m=m M=M") for row in single]
             else:
                 trades = [shapes.trade_fields(pair, group) for group in shapes.aggregates(new)]
-            yield Update([event(kind, pair) | row for row in trades], stream.next_seq - 1)
+            yield TopicUpdate([event(kind, pair) | row for row in trades], stream.next_seq - 1)
 
 
 async def _quotes(pair: Pair, topic: Topic) -> Updates:
     async with topic.client.watch_quotes(pair.symbol) as stream:
         async for *_, quote in paced(stream):
-            yield Update([quote_event(pair, quote)])
+            yield TopicUpdate([quote_event(pair, quote)])
 
 
 def quote_event(pair: Pair, quote: Quote) -> Json:
@@ -129,4 +129,4 @@ async def _tickers(pairs: Pairs, symbols: tuple[str, ...], kind: str, topic: Top
             if not symbols:
                 listed = {pair.symbol for pair in pairs.last_listed()}
                 known = {symbol: row for symbol, row in known.items() if symbol in listed}
-            yield Update(list(known.values()))
+            yield TopicUpdate(list(known.values()))

@@ -10,8 +10,8 @@ from exchange.errors import invalid
 from exchange.feeds.market.candles import DAY, merged
 from exchange.model.units import NS_PER_S
 from exchange.services.web.binance import shapes
-from exchange.services.web.binance.endpoints import Caller, Json, endpoint
-from exchange.services.web.binance.errors import Refusal
+from exchange.services.web.binance.endpoints import BinanceCall, Json, endpoint
+from exchange.services.web.binance.errors import BinanceError
 from exchange.services.web.binance.intervals import UNITS_S, Interval
 from exchange.services.web.binance.klines import parts_between
 from exchange.services.web.binance.pairs import Pair
@@ -32,15 +32,15 @@ class Tickers(Symbols, frozen=True):
 
     type: Name = "FULL"
 
-    def answer(self, call: Caller, rows: list[Json]) -> object:
+    def answer(self, call: BinanceCall, rows: list[Json]) -> object:
         """One row for one symbol, else a list."""
         if self.type not in {"FULL", "MINI"}:
-            raise Refusal(-1139, "INVALID_FIELD", f"type: {self.type!r} is not FULL or MINI")
+            raise BinanceError(-1139, "INVALID_FIELD", f"type: {self.type!r} is not FULL or MINI")
         if self.type == "MINI" and call.style.is_strict:
             rows = [{name: row[name] for name in MINI if name in row} for row in rows]
         return rows[0] if self.symbol else rows
 
-    async def named(self, call: Caller) -> list[Pair]:
+    async def named(self, call: BinanceCall) -> list[Pair]:
         """The instruments, where a request for all would cost too much."""
         if not (self.symbol or self.symbols):
             raise invalid("symbol", "it or symbols is required")
@@ -74,7 +74,7 @@ def day_fields(pair: Pair, row: MarketStatistics) -> Json:
 
 
 async def _statistics(
-    call: Caller, params: Symbols, window: str = "24h"
+    call: BinanceCall, params: Symbols, window: str = "24h"
 ) -> list[tuple[Pair, MarketStatistics]]:
     is_all = not (params.symbol or params.symbols or params.symbol_status)
     named = [] if is_all else [pair.symbol for pair in await params.pairs(call)]
@@ -88,13 +88,13 @@ async def _statistics(
 
 @endpoint("GET /fapi/v1/ticker/24hr")
 @endpoint("GET ticker/24hr", "ticker.24hr")
-async def day_ticker(call: Caller, params: Tickers) -> object:
+async def day_ticker(call: BinanceCall, params: Tickers) -> object:
     """Statistics over 24 hours."""
     return params.answer(call, [day_fields(*one) for one in await _statistics(call, params)])
 
 
 @endpoint("GET ticker", "ticker")
-async def rolling_ticker(call: Caller, params: Rolling) -> object:
+async def rolling_ticker(call: BinanceCall, params: Rolling) -> object:
     """Statistics over a window of up to seven days."""
     size = params.window_size
     if not (WINDOW.fullmatch(size) and int(size[:-1])):
@@ -107,7 +107,7 @@ async def rolling_ticker(call: Caller, params: Rolling) -> object:
 
 
 @endpoint("GET ticker/tradingDay", "ticker.tradingDay")
-async def trading_day_ticker(call: Caller, params: TradingDay) -> object:
+async def trading_day_ticker(call: BinanceCall, params: TradingDay) -> object:
     """Statistics since midnight."""
     day, rows = Interval.of("1d", str(params.time_zone)), []
     start = day.start_ns(day.number(time.time_ns()))
@@ -126,13 +126,13 @@ async def trading_day_ticker(call: Caller, params: TradingDay) -> object:
     return params.answer(call, rows)
 
 
-def _time(call: Caller) -> Json:
+def _time(call: BinanceCall) -> Json:
     return {"time": call.style.now()} if call.style.is_futures else {}
 
 
 @endpoint("GET /fapi/v1/ticker/bookTicker", "ticker.book")
 @endpoint("GET ticker/bookTicker", "ticker.book")
-async def book_ticker(call: Caller, params: Symbols) -> object:
+async def book_ticker(call: BinanceCall, params: Symbols) -> object:
     """The best bid and offer."""
     rows = [
         shapes.quote_fields(pair, row.quote) | _time(call)
@@ -144,7 +144,7 @@ async def book_ticker(call: Caller, params: Symbols) -> object:
 @endpoint("GET /fapi/v1/ticker/price")
 @endpoint("GET /fapi/v2/ticker/price", "ticker.price")
 @endpoint("GET ticker/price", "ticker.price")
-async def price_ticker(call: Caller, params: Symbols) -> object:
+async def price_ticker(call: BinanceCall, params: Symbols) -> object:
     """The last price."""
     rows = [
         {"symbol": pair.name, "price": pair.price_or_zero(row.quote.last_price)} | _time(call)
@@ -154,7 +154,7 @@ async def price_ticker(call: Caller, params: Symbols) -> object:
 
 
 @endpoint("GET avgPrice", "avgPrice")
-async def average_price(call: Caller, params: OneSymbol) -> Json:
+async def average_price(call: BinanceCall, params: OneSymbol) -> Json:
     """The volume-weighted price of the last minutes; without trades in them, the last price."""
     pair = await call.pairs.get(params.symbol)
     (row,) = await call.ctx.reader.statistics(pair.symbol, window=f"{AVERAGE_MINUTES}m")

@@ -18,20 +18,20 @@ from exchange.protocols.gateway_link.conversions import AnyOrder, order_message
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import order_lists, orders
 from exchange.services.web.binance.account import commission_fields
-from exchange.services.web.binance.endpoints import Caller, Json, endpoint
+from exchange.services.web.binance.endpoints import BinanceCall, Json, endpoint
 from exchange.services.web.binance.errors import (
     AMEND_REJECTED,
     BOTH_FAILED,
     CANCEL_REJECTED,
     ORDER_REJECTED,
     PARTLY_FAILED,
-    Refusal,
+    BinanceError,
     binance_error,
 )
 from exchange.services.web.binance.order_shapes import STP_NAMES, canceled_fields, order_fields
 from exchange.services.web.binance.orders import OrderRef, Restriction
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.placement import Placement
+from exchange.services.web.binance.placement import SpotOrderParams
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol
 from exchange.services.web.decoding import Amount, ClientId, Id
 from exchange.services.web.market.history_views import too_late
@@ -46,13 +46,13 @@ from exchange.services.web.trading.orders import OPEN_ORDERS_MAX, find, last_use
 from exchange.services.web.trading.tags import NO_LIST, list_id, order_id
 
 
-class Trial(Placement, frozen=True):
+class DryRunOrder(SpotOrderParams, frozen=True):
     """Parameters of a Binance test order, which is only checked."""
 
     compute_commission_rates: bool = False
 
 
-class Replacement(Placement, frozen=True):
+class CancelReplace(SpotOrderParams, frozen=True):
     """Parameters of Binance's cancel-replace: a cancel followed by a new order.
 
     No order rate holds up a cancel, in either mode.
@@ -66,7 +66,7 @@ class Replacement(Placement, frozen=True):
     order_rate_limit_exceeded_mode: Literal["DO_NOTHING", "CANCEL_ONLY"] = "DO_NOTHING"
 
 
-class Reduction(OneSymbol, frozen=True):
+class AmendKeepPriority(OneSymbol, frozen=True):
     """Parameters of Binance's amendment that lowers an order's quantity and keeps priority.
 
     The order then goes by `newClientOrderId`.
@@ -86,7 +86,7 @@ def _first_trigger(command: NewOrder) -> NewOrder:
     return NewOrder(side=command.side, ord_type=ORD_TYPE_MARKET_IF_TOUCHED, terms=terms)
 
 
-async def _check_stop(call: Caller, pair: Pair, command: AnyOrder, name: str) -> Json | None:
+async def _check_stop(call: BinanceCall, pair: Pair, command: AnyOrder, name: str) -> Json | None:
     """Refuse a stop that the market has passed, or return it if a first attempt has placed it."""
     if isinstance(command, PlainOrder) or not call.follows_binance("binance_checks_stops"):
         return None
@@ -101,7 +101,7 @@ async def _check_stop(call: Caller, pair: Pair, command: AnyOrder, name: str) ->
 
 
 @endpoint("POST order", "order.place", Permission.TRADE, ORDER_REJECTED)
-async def place(call: Caller, params: Placement) -> Json:
+async def place(call: BinanceCall, params: SpotOrderParams) -> Json:
     """Place an order."""
     pair, name = await call.pairs.get(params.symbol), params.new_client_order_id
     command = params.command(pair, call.account())
@@ -110,7 +110,7 @@ async def place(call: Caller, params: Placement) -> Json:
 
 
 @endpoint("POST order/test", "order.test", Permission.TRADE)
-async def try_out(call: Caller, params: Trial) -> Json:
+async def try_out(call: BinanceCall, params: DryRunOrder) -> Json:
     """Check an order's parameters and filters, but not the account's funds."""
     pair = await call.pairs.get(params.symbol)
     command = params.command(pair, call.account())
@@ -122,7 +122,7 @@ async def try_out(call: Caller, params: Trial) -> Json:
 
 
 @endpoint("GET order", "order.status", Permission.ACCOUNT_READ)
-async def query(call: Caller, params: OrderRef) -> Json:
+async def query(call: BinanceCall, params: OrderRef) -> Json:
     """One order."""
     pair = await call.pairs.get(params.symbol)
     record = await find(call, pair.symbol, params.order_id, params.orig_client_order_id)
@@ -130,7 +130,7 @@ async def query(call: Caller, params: OrderRef) -> Json:
 
 
 @endpoint("DELETE order", "order.cancel", Permission.TRADE, CANCEL_REJECTED)
-async def cancel(call: Caller, params: OrderRef) -> Json:
+async def cancel(call: BinanceCall, params: OrderRef) -> Json:
     """Cancel an order, and the rest of its list."""
     pair = await call.pairs.get(params.symbol)
     record = await find(call, pair.symbol, params.order_id, params.orig_client_order_id)
@@ -151,7 +151,7 @@ def _failure(error: Problem | ClientError, rejected: int) -> Json:
 
 
 @endpoint("POST order/cancelReplace", "order.cancelReplace", Permission.TRADE, ORDER_REJECTED)
-async def cancel_replace(call: Caller, params: Replacement) -> Json:
+async def cancel_replace(call: BinanceCall, params: CancelReplace) -> Json:
     """Check a new order, cancel the old one, and place the new one."""
     pair, name = await call.pairs.get(params.symbol), params.new_client_order_id
     if not (params.cancel_order_id or params.cancel_orig_client_order_id):
@@ -183,16 +183,16 @@ async def cancel_replace(call: Caller, params: Replacement) -> Json:
     successes = [result["cancelResult"], result["newOrderResult"]].count("SUCCESS")
     if successes == 1:
         detail = "Order cancel-replace partially failed."
-        raise Refusal(PARTLY_FAILED, "PARTLY_FAILED", detail, status=409, data=result)
+        raise BinanceError(PARTLY_FAILED, "PARTLY_FAILED", detail, status=409, data=result)
     if not successes:
-        raise Refusal(BOTH_FAILED, "BOTH_FAILED", "Order cancel-replace failed.", data=result)
+        raise BinanceError(BOTH_FAILED, "BOTH_FAILED", "Order cancel-replace failed.", data=result)
     return result
 
 
 @endpoint(
     "PUT order/amend/keepPriority", "order.amend.keepPriority", Permission.TRADE, AMEND_REJECTED
 )
-async def amend(call: Caller, params: Reduction) -> Json:
+async def amend(call: BinanceCall, params: AmendKeepPriority) -> Json:
     """Lower an order's quantity. It keeps its place in the queue."""
     pair = await call.pairs.get(params.symbol)
     qty = pair.quantity_units(params.new_qty, "newQty")
@@ -227,7 +227,7 @@ async def amend(call: Caller, params: Reduction) -> Json:
 
 
 @endpoint("DELETE openOrders", "openOrders.cancelAll", Permission.TRADE, CANCEL_REJECTED)
-async def cancel_all(call: Caller, params: OneSymbol) -> list[Json]:
+async def cancel_all(call: BinanceCall, params: OneSymbol) -> list[Json]:
     """Cancel the open orders of an instrument. The orders of a list are returned as that list."""
     pair, account = await call.pairs.get(params.symbol), account_of(call)
     known: dict[int, Order] = {}
@@ -256,7 +256,7 @@ async def cancel_all(call: Caller, params: OneSymbol) -> list[Json]:
 
 
 @endpoint("GET openOrders", "openOrders.status", Permission.ACCOUNT_READ)
-async def open_orders(call: Caller, params: AnySymbol) -> list[Json]:
+async def open_orders(call: BinanceCall, params: AnySymbol) -> list[Json]:
     """Orders that can still trade."""
     rows = await list_open(call, await call.pairs.filter(params.symbol))
     return [order_fields(pair, x) for x in rows if (pair := await call.pairs.served(x.symbol))]

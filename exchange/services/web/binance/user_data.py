@@ -11,7 +11,7 @@ from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Permission
 from exchange.services.runtime.shard import while_up
 from exchange.services.web.binance import shapes
-from exchange.services.web.binance.endpoints import Caller, Json, endpoint
+from exchange.services.web.binance.endpoints import BinanceCall, Json, endpoint
 from exchange.services.web.binance.futures import user_events
 from exchange.services.web.binance.movements import Movement, SpotChange
 from exchange.services.web.binance.order_events import OrderEvents, orders_at_start
@@ -20,7 +20,7 @@ from exchange.services.web.binance.streams import new_events, topic_name
 from exchange.services.web.decoding import Name, Params
 from exchange.services.web.market import venue_reports
 from exchange.services.web.market.account_views import new_reports
-from exchange.services.web.streaming.topic import Source, Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicSource, TopicUpdate
 from exchange.services.web.streaming.upstream import within
 from exchange.services.web.trading.account import account_of, own_account
 
@@ -38,14 +38,14 @@ class KeyRef(Params, frozen=True):
     "POST /fapi/v1/listenKey", "userDataStream.start", Permission.ACCOUNT_READ, is_signed=False
 )
 @endpoint("POST userDataStream", "userDataStream.start", Permission.ACCOUNT_READ, is_signed=False)
-async def start(call: Caller) -> Json:
+async def start(call: BinanceCall) -> Json:
     """Issue a listen key, or extend the one that this API key has."""
     key = await call.gateway.listen_keys.issue(call.principal, is_futures=call.style.is_futures)
     return {"listenKey": key}
 
 
 @endpoint("PUT userDataStream", "userDataStream.ping", Permission.ACCOUNT_READ, is_signed=False)
-async def keep_alive(call: Caller, params: KeyRef) -> Json:
+async def keep_alive(call: BinanceCall, params: KeyRef) -> Json:
     """Extend a listen key."""
     await call.gateway.listen_keys.check(params.listen_key, call.principal)
     await call.gateway.listen_keys.issue(call.principal)
@@ -53,7 +53,7 @@ async def keep_alive(call: Caller, params: KeyRef) -> Json:
 
 
 @endpoint("DELETE userDataStream", "userDataStream.stop", Permission.ACCOUNT_READ, is_signed=False)
-async def stop(call: Caller, params: KeyRef) -> Json:
+async def stop(call: BinanceCall, params: KeyRef) -> Json:
     """End a listen key and its connections."""
     await call.gateway.listen_keys.check(params.listen_key, call.principal)
     await call.gateway.listen_keys.end(params.listen_key)
@@ -61,7 +61,7 @@ async def stop(call: Caller, params: KeyRef) -> Json:
 
 
 @endpoint("PUT /fapi/v1/listenKey", "userDataStream.ping", Permission.ACCOUNT_READ, is_signed=False)
-async def keep_futures_alive(call: Caller) -> Json:
+async def keep_futures_alive(call: BinanceCall) -> Json:
     """Extend the caller's futures key."""
     await call.gateway.listen_keys.of_futures(call.principal)
     return await start(call)
@@ -70,16 +70,16 @@ async def keep_futures_alive(call: Caller) -> Json:
 @endpoint(
     "DELETE /fapi/v1/listenKey", "userDataStream.stop", Permission.ACCOUNT_READ, is_signed=False
 )
-async def stop_futures(call: Caller) -> Json:
+async def stop_futures(call: BinanceCall) -> Json:
     """End the caller's futures key and its connections."""
     await call.gateway.listen_keys.end(await call.gateway.listen_keys.of_futures(call.principal))
     return {}
 
 
-def user_source(call: Caller, name: str = "@userData") -> Source:
+def user_source(call: BinanceCall, name: str = "@userData") -> TopicSource:
     """Order and balance changes of the caller's account."""
     call.admit(Permission.ACCOUNT_READ)
-    return Source(
+    return TopicSource(
         topic_name(call.pairs, name),
         partial(user_events.updates if call.style.is_futures else _events, call),
         new_events,
@@ -89,7 +89,7 @@ def user_source(call: Caller, name: str = "@userData") -> Source:
     )
 
 
-async def _events(call: Caller, topic: Topic) -> Updates:
+async def _events(call: BinanceCall, topic: Topic) -> Updates:
     member, account, style = call.member(), own_account(call), call.style
     known: dict[str, Json] = {}
     async with (
@@ -111,11 +111,11 @@ async def _events(call: Caller, topic: Topic) -> Updates:
                 times = dict.fromkeys("Eu", style.now())
                 events.append({"e": "outboundAccountPosition", **times, "B": changed})
             known = now
-            yield Update(events, stream.next_seq - 1)
+            yield TopicUpdate(events, stream.next_seq - 1)
             rows = await within(stream, BALANCE_POLL_S)
 
 
-async def _is_spot(call: Caller, movement: Movement[SpotChange]) -> bool:
+async def _is_spot(call: BinanceCall, movement: Movement[SpotChange]) -> bool:
     if isinstance(movement.change, MarginMoved):
         return not movement.change.isolated
     if isinstance(movement.change, CashAdjusted) and movement.change.operator == FEE_OPERATOR:
@@ -123,7 +123,7 @@ async def _is_spot(call: Caller, movement: Movement[SpotChange]) -> bool:
     return not movement.symbol or bool(await call.pairs.served(movement.symbol))
 
 
-async def _balance_update(call: Caller, movement: Movement[SpotChange]) -> Json:
+async def _balance_update(call: BinanceCall, movement: Movement[SpotChange]) -> Json:
     change, style = movement.change, call.style
     if isinstance(change, CashAdjusted):
         asset, delta = change.currency, style.amount(cash_text(change.amount))
@@ -136,7 +136,7 @@ async def _balance_update(call: Caller, movement: Movement[SpotChange]) -> Json:
     return {"e": "balanceUpdate", **times, "a": asset, "d": delta}
 
 
-async def _balances(call: Caller, topic: Topic, known: dict[str, Json]) -> dict[str, Json]:
+async def _balances(call: BinanceCall, topic: Topic, known: dict[str, Json]) -> dict[str, Json]:
     """The known ones while a shard is down, so that the reports of the others go on."""
     found = await while_up(
         call.ctx.shards, topic.client.portfolios(call.member(), account_of(call))

@@ -16,8 +16,15 @@ from exchange.model.store.namespaces import ASSETS
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import shapes
-from exchange.services.web.binance.endpoints import Caller, Json, Moment, end_ns, endpoint, start_ns
-from exchange.services.web.binance.errors import Refusal
+from exchange.services.web.binance.endpoints import (
+    BinanceCall,
+    Json,
+    Moment,
+    end_ns,
+    endpoint,
+    start_ns,
+)
+from exchange.services.web.binance.errors import BinanceError
 from exchange.services.web.binance.idempotency import keyed
 from exchange.services.web.decoding import Params
 from exchange.services.web.trading.account import account_of
@@ -46,7 +53,7 @@ REFUSED, INSUFFICIENT = -2010, -4026
 NO_MAXIMUM = "9999999999999"
 
 
-class Coin(Params, frozen=True, forbid_unknown_fields=False):
+class DepositAddressQuery(Params, frozen=True, forbid_unknown_fields=False):
     """Parameters of Binance's request for a deposit address: the coin and its network."""
 
     coin: str
@@ -70,7 +77,7 @@ class Withdrawal(Params, frozen=True):
     wallet_type: Annotated[int, msgspec.Meta(ge=0, le=0)] = 0
 
 
-class History(Params, frozen=True, forbid_unknown_fields=False):
+class PaymentHistoryQuery(Params, frozen=True, forbid_unknown_fields=False):
     """Parameters of Binance's requests for past deposits or withdrawals."""
 
     coin: str = ""
@@ -85,7 +92,7 @@ class History(Params, frozen=True, forbid_unknown_fields=False):
 
 
 @endpoint("GET /sapi/v1/capital/config/getall", may_sign=True)
-async def coins(call: Caller) -> list[Json]:
+async def coins(call: BinanceCall) -> list[Json]:
     """Clients ask for this while loading markets, so it does not depend on the funding service."""
     listed = call.ctx.records.values(ASSETS, AssetTerms)
     if not (listed and call.principal.member):
@@ -108,7 +115,7 @@ async def coins(call: Caller) -> list[Json]:
 
 
 @endpoint("GET /sapi/v1/capital/deposit/address", "", Permission.ACCOUNT_READ)
-async def deposit_address(call: Caller, params: Coin) -> Json:
+async def deposit_address(call: BinanceCall, params: DepositAddressQuery) -> Json:
     """Where to pay."""
     found = await call.client.call(
         pb.GetDepositAddressRequest(account=account_of(call), asset=params.coin)
@@ -119,7 +126,7 @@ async def deposit_address(call: Caller, params: Coin) -> Json:
 
 
 @endpoint("POST /sapi/v1/capital/withdraw/apply", "", Permission.PAYMENTS, REFUSED)
-async def withdraw(call: Caller, params: Withdrawal) -> Json:
+async def withdraw(call: BinanceCall, params: Withdrawal) -> Json:
     """Request a withdrawal. `withdrawOrderId` is its idempotency key."""
     request = pb.CreateWithdrawalRequest(
         account=account_of(call),
@@ -137,11 +144,11 @@ async def withdraw(call: Caller, params: Withdrawal) -> Json:
         if error.reason != "INSUFFICIENT_BALANCE":
             raise
         text = "Account has insufficient balance for requested action."  # clients match it
-        raise Refusal(INSUFFICIENT, error.reason, text) from error
+        raise BinanceError(INSUFFICIENT, error.reason, text) from error
 
 
 @endpoint("GET /sapi/v1/capital/deposit/hisrec", "", Permission.ACCOUNT_READ)
-async def deposits(call: Caller, params: History) -> list[Json]:
+async def deposits(call: BinanceCall, params: PaymentHistoryQuery) -> list[Json]:
     """Deposits, newest first."""
     rows = []
     for one in await _history(call, pb.ListDepositsRequest(), params, DEPOSIT_STATUS):
@@ -165,7 +172,7 @@ async def deposits(call: Caller, params: History) -> list[Json]:
 
 
 @endpoint("GET /sapi/v1/capital/withdraw/history", "", Permission.ACCOUNT_READ)
-async def withdrawals(call: Caller, params: History) -> list[Json]:
+async def withdrawals(call: BinanceCall, params: PaymentHistoryQuery) -> list[Json]:
     """Withdrawals, newest first."""
     return [
         _common(one)
@@ -182,7 +189,7 @@ async def withdrawals(call: Caller, params: History) -> list[Json]:
 
 
 async def _history(
-    call: Caller, request: Any, params: History, codes: dict[str, int]
+    call: BinanceCall, request: Any, params: PaymentHistoryQuery, codes: dict[str, int]
 ) -> list[pb.Payment]:
     request.account, request.asset = account_of(call), params.coin
     request.states.extend(state for state, code in codes.items() if params.status in {None, code})

@@ -18,7 +18,7 @@ from exchange.services.web.gateway import Call
 from exchange.services.web.market import account_views as views
 from exchange.services.web.market import venue_reports
 from exchange.services.web.market.triggered_stops import TriggeredStops
-from exchange.services.web.streaming.topic import Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicUpdate
 from exchange.services.web.streaming.upstream import batches
 from exchange.services.web.websocket import Updates, channel
 
@@ -66,7 +66,7 @@ async def executions(call: Call, params: ExecutionParams, topic: Topic) -> Updat
         async for rows in batches(stream):
             data = [await _execution(call, row, stops) for row in views.new_reports(rows, account)]
             if data or not rows:
-                yield Update(data, stream.next_seq - 1, [])
+                yield TopicUpdate(data, stream.next_seq - 1, [])
 
 
 async def _execution(call: Call, report: ExecutionReport, stops: TriggeredStops) -> Execution:
@@ -92,6 +92,6 @@ async def portfolio(call: Call, params: Owner, topic: Topic) -> Updates:
         call.require_all_shards()
         rows = await topic.client.portfolios(member, account)
         if rows != before:
-            yield Update([await views.portfolio_view(call.markets, row) for row in rows])
+            yield TopicUpdate([await views.portfolio_view(call.markets, row) for row in rows])
         before = rows
         await asyncio.sleep(REVALUE_S)

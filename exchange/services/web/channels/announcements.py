@@ -6,7 +6,7 @@ from exchange.services.runtime import Permission
 from exchange.services.runtime.peers.announcements import watch_announcements
 from exchange.services.web.decoding import Params
 from exchange.services.web.gateway import Call
-from exchange.services.web.streaming.topic import Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicUpdate
 from exchange.services.web.websocket import Updates, channel
 
 
@@ -14,4 +14,4 @@ from exchange.services.web.websocket import Updates, channel
 async def announcements(call: Call, params: Params, _topic: Topic) -> Updates:  # noqa: ARG001 - read by type
     """All announcements in force."""
     async for found in watch_announcements(call.ctx):
-        yield Update(found)
+        yield TopicUpdate(found)

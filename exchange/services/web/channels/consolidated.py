@@ -10,7 +10,7 @@ from msgspec import Meta
 from exchange.services.runtime import Permission
 from exchange.services.web.decoding import Name, Params
 from exchange.services.web.gateway import Call
-from exchange.services.web.streaming.topic import Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicUpdate
 from exchange.services.web.streaming.upstream import paced
 from exchange.services.web.websocket import Updates, channel
 
@@ -34,7 +34,7 @@ async def consolidated(_call: Call, params: OutsideMarket, topic: Topic) -> Upda
                 "trades": [_shown(trade) for message in messages for trade in message.trades],
                 "tradesMissed": any(message.trades_missed for message in messages),
             }
-            yield Update(book | news, snapshot=book)
+            yield TopicUpdate(book | news, snapshot=book)
 
 
 def _shown(message: Any) -> dict[str, Any]:

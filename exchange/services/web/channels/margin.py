@@ -12,7 +12,7 @@ from exchange.services.runtime import Permission
 from exchange.services.web.channels.account import Owner
 from exchange.services.web.gateway import Call
 from exchange.services.web.market.units import stamp_text
-from exchange.services.web.streaming.topic import Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicUpdate
 from exchange.services.web.websocket import Updates, channel
 
 SNAPSHOT_ROWS = 100
@@ -34,8 +34,8 @@ async def margin(call: Call, params: Owner, _: Topic) -> Updates:
         waiting.put_nowait({**head, **alert.data, "title": alert.subject, "text": alert.text})
 
     with call.gateway.margins.listening(member, account, take):
-        yield Update([])
+        yield TopicUpdate([])
         while True:
             rows = [await waiting.get(), *(waiting.get_nowait() for _ in range(waiting.qsize()))]
             recent.extend(rows)
-            yield Update(rows, snapshot=list(recent))
+            yield TopicUpdate(rows, snapshot=list(recent))

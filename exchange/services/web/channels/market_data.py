@@ -9,7 +9,7 @@ from exchange.services.runtime import Permission
 from exchange.services.web.decoding import Id, Name, Params
 from exchange.services.web.gateway import Call
 from exchange.services.web.market import public_views as views
-from exchange.services.web.streaming.topic import Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicUpdate
 from exchange.services.web.streaming.upstream import CADENCE_S, batches, book_updates, paced
 from exchange.services.web.websocket import Updates, channel
 
@@ -78,7 +78,7 @@ async def trades(call: Call, params: TradeParams, topic: Topic) -> Updates:
                 ]
             new = [views.trade_view(market, row) for row in rows]
             recent = (recent + new)[-RECENT_TRADES:]
-            yield Update(new, stream.next_seq - 1, recent)
+            yield TopicUpdate(new, stream.next_seq - 1, recent)
 
 
 @channel("quotes", Permission.PUBLIC)
@@ -86,7 +86,7 @@ async def quotes(call: Call, params: OneSymbol, topic: Topic) -> Updates:
     """The best bid and offer."""
     async with topic.client.watch_quotes(params.symbol) as stream:
         async for rows in paced(stream):
-            yield Update(views.quote_view(await call.markets.get(params.symbol), rows[-1]))
+            yield TopicUpdate(views.quote_view(await call.markets.get(params.symbol), rows[-1]))
 
 
 @channel("candles", Permission.PUBLIC)
@@ -120,7 +120,7 @@ async def _candles(call: Call, params: CandleParams, topic: Topic, *, adjusted: 
                 known, changed = {}, {row.start_ns: row for row in await read()}
             new = {start: views.candle_view(market, changed[start]) for start in sorted(changed)}
             known = dict(list((known | new).items())[-RECENT_CANDLES:])
-            yield Update(list(new.values()), snapshot=list(known.values()), reset=reset)
+            yield TopicUpdate(list(new.values()), snapshot=list(known.values()), reset=reset)
 
 
 @channel("tickers", Permission.PUBLIC)
@@ -134,7 +134,7 @@ async def tickers(call: Call, params: AnySymbol, topic: Topic) -> Updates:
                 for row in rows
             }
             known |= new
-            yield Update(list(new.values()), snapshot=list(known.values()))
+            yield TopicUpdate(list(new.values()), snapshot=list(known.values()))
 
 
 @channel("status", Permission.PUBLIC)
@@ -149,4 +149,4 @@ async def status(call: Call, params: AnySymbol, topic: Topic) -> Updates:
                 for row in rows
             }
             known |= new
-            yield Update(list(new.values()), snapshot=list(known.values()))
+            yield TopicUpdate(list(new.values()), snapshot=list(known.values()))

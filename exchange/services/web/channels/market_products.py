@@ -9,7 +9,7 @@ from exchange.services.web.channels.market_data import TICKER_S, OneSymbol
 from exchange.services.web.decoding import Params
 from exchange.services.web.gateway import Call
 from exchange.services.web.market import public_views as views
-from exchange.services.web.streaming.topic import Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicUpdate
 from exchange.services.web.streaming.upstream import paced
 from exchange.services.web.websocket import Updates, channel
 
@@ -36,7 +36,7 @@ async def book_orders(call: Call, params: OneSymbol, topic: Topic) -> Updates:
                     if not row.remaining_qty:
                         del known[row.reference]
             if not messages[-1].continues:
-                yield Update(changes, messages[-1].seq, list(known.values()), reset)
+                yield TopicUpdate(changes, messages[-1].seq, list(known.values()), reset)
                 changes, reset = [], False
 
 
@@ -45,7 +45,9 @@ async def statistics(call: Call, params: OneSymbol, topic: Topic) -> Updates:
     """Statistics of the trading day and of 24 hours."""
     async with topic.client.watch_statistics(params.symbol) as stream:
         async for rows in paced(stream, TICKER_S):
-            yield Update(views.statistics_view(await call.markets.get(params.symbol), rows[-1]))
+            yield TopicUpdate(
+                views.statistics_view(await call.markets.get(params.symbol), rows[-1])
+            )
 
 
 @channel("indices", Permission.PUBLIC)
@@ -54,4 +56,4 @@ async def indices(_call: Call, params: Params, topic: Topic) -> Updates:  # noqa
     async with topic.client.watch_indices() as stream:
         async for _ in paced(stream, TICKER_S):
             found = await topic.client.indices()
-            yield Update([{"name": one.name, "value": one.value} for one in found])
+            yield TopicUpdate([{"name": one.name, "value": one.value} for one in found])

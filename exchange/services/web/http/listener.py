@@ -13,10 +13,10 @@ from aiohttp import web
 from aiohttp.http import HttpProcessingError
 
 from exchange.config.address import is_loopback
-from exchange.services.runtime.ipc.shared_memory import Counts
+from exchange.services.runtime.ipc.shared_memory import UsageCounts
 from exchange.services.web.config import Config
 from exchange.services.web.problems import Problem
-from exchange.services.web.proxies import Proxies
+from exchange.services.web.proxies import TrustedProxies
 
 FIRST_REQUEST_S = 10.0
 KEEPALIVE_S = 75.0
@@ -39,7 +39,7 @@ class Connection(web.RequestHandler):
     """
 
     def __init__(
-        self, server: web.Server, counts: Counts, config: Config, proxies: Proxies
+        self, server: web.Server, counts: UsageCounts, config: Config, proxies: TrustedProxies
     ) -> None:
         loop = asyncio.get_running_loop()
         super().__init__(
@@ -110,12 +110,12 @@ async def listening(
     sock: socket.socket,
     tls: ssl.SSLContext | None,
     config: Config,
-    counts: Counts,
+    counts: UsageCounts,
 ) -> AsyncIterator[None]:
     """Serve `app` on a bound socket."""
     runner = web.AppRunner(app, shutdown_timeout=SHUTDOWN_S)
     await runner.setup()
-    proxies = Proxies(config.trusted_proxies)
+    proxies = TrustedProxies(config.trusted_proxies)
     server = await asyncio.get_running_loop().create_server(
         lambda: Connection(cast("web.Server", runner.server), counts, config, proxies),
         sock=sock,

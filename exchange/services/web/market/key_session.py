@@ -9,8 +9,8 @@ from typing import Any
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import AsyncClient, ClientError, OverloadedError
-from exchange.client.channel.machine import Post, SessionMachine
-from exchange.client.orders.carriers import Carrier, Session
+from exchange.client.channel.command_tracker import CommandTracker, PendingBatch
+from exchange.client.orders.carriers import Carrier, SessionContext
 from exchange.client.orders.shared_session import refuse_when_full
 from exchange.protocols.gateway_link.commands import PlainCancel, PlainCommand
 from exchange.protocols.gateway_link.reports import AnyResult
@@ -43,8 +43,8 @@ class KeySession:
     ) -> None:
         self._spawn, self._on_idle = spawn, on_idle
         self._loop = asyncio.get_running_loop()
-        self._machine = SessionMachine[_Request]()
-        self._session = Session(client, self._machine, _answer, self._on_end)
+        self._machine = CommandTracker[_Request]()
+        self._session = SessionContext(client, self._machine, _answer, self._on_end)
         self._carrier: Carrier | None = None
         self._is_logging_on = self._was_used = self._is_closed = False
         self._idle = self._loop.call_later(IDLE_S, self._close_if_idle)
@@ -124,12 +124,12 @@ def _is_over(request: _Request) -> bool:
     return request[0].done()
 
 
-def _answer(post: Post[_Request]) -> None:
+def _answer(post: PendingBatch[_Request]) -> None:
     (result,) = post.results
     _settle(post, result, is_refusal=type(result) is pb.CommandResult and result.HasField("fault"))
 
 
-def _settle(post: Post[_Request], result: Result, *, is_refusal: bool) -> None:
+def _settle(post: PendingBatch[_Request], result: Result, *, is_refusal: bool) -> None:
     """A refusal says nothing about an earlier attempt."""
     if not (reply := post.tag[0]).done():
         reply.set_result(None if is_refusal and post.is_in_doubt else result)

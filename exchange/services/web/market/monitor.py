@@ -36,7 +36,7 @@ class Sample(View):
     shard: str
 
 
-class Monitor:
+class ClusterMonitor:
     """Polls a shard's nodes for their status and load, for the console.
 
     It asks at most once per FRESH_S, however many want it.
@@ -107,7 +107,7 @@ class Monitor:
         self._previous = now, answer
 
 
-async def is_any_live(monitors: Iterable[Monitor]) -> bool:
+async def is_any_live(monitors: Iterable[ClusterMonitor]) -> bool:
     """Whether any shard takes orders."""
     return any(await asyncio.gather(*(each.is_live() for each in monitors)))
 

@@ -15,7 +15,7 @@ from exchange.client import new_id
 from exchange.errors import invalid
 from exchange.model.enums import OrdType, Side, StpMode, TimeInForce
 from exchange.model.notation.decimals import field_units
-from exchange.model.orders.term_table import NAMED_TERMS, Term, Unit
+from exchange.model.orders.term_table import NAMED_TERMS, Term, TermUnit
 from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX
 from exchange.protocols.gateway_link.commands import PlainOrder, PlainReplace
 from exchange.protocols.gateway_link.conversions import AnyOrder, compact_replace, order_message
@@ -41,7 +41,7 @@ def _term_units(request: Amendable, market: Market) -> dict[str, Any]:
     for term in NAMED_TERMS:
         if (value := getattr(request, term.rest, None)) is not None:
             terms[term.name] = units = _api_value(term, value, market)
-            if term.maximum and term.unit is not Unit.CASH and units > term.maximum:
+            if term.maximum and term.unit is not TermUnit.CASH and units > term.maximum:
                 most = term.shown(term.maximum, market.scale, market.qty_decimals)
                 raise invalid(_FIELD_NAMES[term.rest], f"{value} is above {most}")
     return terms
@@ -50,15 +50,15 @@ def _term_units(request: Amendable, market: Market) -> dict[str, Any]:
 def _api_value(term: Term, value: Any, market: Market) -> Any:
     field = _FIELD_NAMES[term.rest]
     match term.unit:
-        case Unit.PRICE:
+        case TermUnit.PRICE:
             return market.price_units(value, field)
-        case Unit.TRAIL | Unit.OFFSET:
+        case TermUnit.TRAIL | TermUnit.OFFSET:
             return market.step_units(value, field)
-        case Unit.QUANTITY:
+        case TermUnit.QUANTITY:
             return market.quantity_units(value, field)
-        case Unit.CASH:
+        case TermUnit.CASH:
             return cash_text(field_units(value, CASH_DECIMALS, field, NOTIONAL_MAX))
-        case Unit.CHOICE:
+        case TermUnit.CHOICE:
             return choose(term.choices, value, field)
     return value
 

@@ -10,7 +10,7 @@ from exchange.services.runtime import Shard
 RECHECK_S = 1.0
 
 
-class Rules:
+class RulesVersions:
     """The web service's cache of the rules version that each shard runs.
 
     A version never falls, except at a restore, after which the directory is loaded again.

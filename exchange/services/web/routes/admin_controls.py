@@ -17,7 +17,7 @@ from exchange.client import new_id
 from exchange.errors import OperatorFault, invalid
 from exchange.files.sanctions_lists import INDEXING_S, import_parts, read_list
 from exchange.model.store.namespaces import POLICIES
-from exchange.rpc.access.kyc_status import POLICY_KEY
+from exchange.rpc.access.accounts.kyc_status import POLICY_KEY
 from exchange.services.runtime import Permission
 from exchange.services.web.decoding import UPLOAD_BYTES_MAX, Name, Params, Upload, View
 from exchange.services.web.gateway import Call

@@ -16,7 +16,7 @@ from exchange.errors import OperatorFault, invalid
 from exchange.files.documents import convert, parse
 from exchange.files.text import decode
 from exchange.rpc.access.permissions import allows
-from exchange.schedule.document import Document, read_document
+from exchange.schedule.document import ScheduleFile, read_document
 from exchange.schedule.generation import generate, usual_template
 from exchange.services.runtime import Permission, require
 from exchange.services.web.decoding import UPLOAD_BYTES_MAX, Limit, Name, Params, Upload, View
@@ -26,10 +26,10 @@ from exchange.services.web.problems import Problem, problem_of
 from exchange.venue import document
 from exchange.venue.apply import plan, send
 from exchange.venue.brand import export_brand
-from exchange.venue.changes import Change
-from exchange.venue.document import Schedule, Source, Venue
+from exchange.venue.changes import PlannedChange
+from exchange.venue.document import LoadedVenueFile, Schedule, Venue
 from exchange.venue.far_prices import preview_prices
-from exchange.venue.sections import Key, Section, keys_in
+from exchange.venue.sections import KeyDescription, Section, keys_in
 from exchange.venue.state import export, read_details, read_state, venue_of
 
 REQUEST = Path("request")
@@ -132,7 +132,7 @@ class SectionPage(View):
 
     entries: list[dict[str, Any]]
     total: int
-    keys: list[Key]
+    keys: list[KeyDescription]
 
 
 class InstrumentSettings(View):
@@ -213,19 +213,19 @@ async def export_venue(call: Call) -> VenueFile:
 @route("POST", "/admin/settings/{section}", Permission.VENUE_READ)
 async def change_setting(call: Call, params: EntryChange) -> SettingChanges:
     """Add or update one entry. The caller needs the permission for each change."""
-    source = Source(REQUEST, convert({params.section: [params.entry]}, Venue))
+    source = LoadedVenueFile(REQUEST, convert({params.section: [params.entry]}, Venue))
     return await _apply_form(call, source, params)
 
 
 @route("POST", "/admin/brand", Permission.CLUSTER_ADMIN, body_max=UPLOAD_BYTES_MAX)
 async def change_brand(call: Call, params: BrandChange) -> SettingChanges:
     """Change the brand. Keys that it omits stay as they are, and "" removes a value."""
-    changes = await _apply_form(call, Source(REQUEST, Venue(brand=params.brand)), params)
+    changes = await _apply_form(call, LoadedVenueFile(REQUEST, Venue(brand=params.brand)), params)
     await call.ctx.sync()
     return changes
 
 
-async def _apply_form(call: Call, source: Source, params: Previewed) -> SettingChanges:
+async def _apply_form(call: Call, source: LoadedVenueFile, params: Previewed) -> SettingChanges:
     """As `_apply`, with an error that names the first field at fault."""
     try:
         return await _apply(call, source, params)
@@ -242,7 +242,7 @@ async def apply_venue(call: Call, params: VenueChange) -> SettingChanges:
         venue = convert(params.venue, Venue)
     except OperatorFault as fault:
         raise invalid("venue", str(fault)) from None
-    return await _apply(call, Source(REQUEST, venue, is_venue_file=True), params)
+    return await _apply(call, LoadedVenueFile(REQUEST, venue, is_venue_file=True), params)
 
 
 @route("POST", "/admin/imports", Permission.VENUE_READ, body_max=UPLOAD_BYTES_MAX)
@@ -279,17 +279,17 @@ async def schedule_by_calendar(call: Call, params: CalendarSchedule) -> SettingC
     return await _apply(call, _scheduled(REQUEST, made), params)
 
 
-def _scheduled(path: Path, schedule: Document) -> Source:
+def _scheduled(path: Path, schedule: ScheduleFile) -> LoadedVenueFile:
     venue = Venue(schedules=[Schedule(file=str(path))])
-    return Source(path, venue, schedule_files={str(path): schedule})
+    return LoadedVenueFile(path, venue, schedule_files={str(path): schedule})
 
 
-def _read(params: FileImport) -> Source:
+def _read(params: FileImport) -> LoadedVenueFile:
     """The file's name is only a label; nothing is read from this machine."""
     path, raw = Path(params.file.name), params.file.content
     if params.kind == "venue":
         venue = convert(parse(decode(raw), parse_float=Decimal), Venue)
-        return Source(path, venue, is_venue_file=True)
+        return LoadedVenueFile(path, venue, is_venue_file=True)
     if params.kind == "schedule":
         return _scheduled(path, read_document(raw))
     options: dict[str, Any] = {
@@ -306,7 +306,7 @@ def _read(params: FileImport) -> Source:
     return read(path, **options)
 
 
-async def _apply(call: Call, source: Source, params: Previewed) -> SettingChanges:
+async def _apply(call: Call, source: LoadedVenueFile, params: Previewed) -> SettingChanges:
     call.gateway.reads.take(call.identity)
     call.require_all_shards()
     if any(one.file and one.file not in source.schedule_files for one in source.venue.schedules):
@@ -335,7 +335,7 @@ async def _apply(call: Call, source: Source, params: Previewed) -> SettingChange
     return SettingChanges(rows, changes.warnings, preview_id, not params.validate_only)
 
 
-def _stopped(problem: Problem, items: list[Change]) -> Problem:
+def _stopped(problem: Problem, items: list[PlannedChange]) -> Problem:
     """A 4xx would claim that nothing has happened."""
     if problem.code == "FAR_PRICE":
         remedy = "the `previewId` that `validateOnly` returns"

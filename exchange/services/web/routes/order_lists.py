@@ -26,7 +26,7 @@ from exchange.services.web.problems import Problem
 from exchange.services.web.trading import orders
 from exchange.services.web.trading.checks import check_order
 from exchange.services.web.trading.list_entry import place_list
-from exchange.services.web.trading.lists import Linked, PartlyFailed, records_of
+from exchange.services.web.trading.lists import LinkedOrder, PartlyFailed, records_of
 
 
 class StopTrigger(IntEnum):
@@ -123,9 +123,9 @@ async def place_bracket(call: Call, params: Bracket) -> OrderList:
         extended_hours=params.extended_hours,
     )
     prices = {"stopLossPrice": stop, "stopLossLimitPrice": limit, "takeProfitPrice": profit}
-    legs = [Linked(entry, given_id=params.client_order_id or "")]
+    legs = [LinkedOrder(entry, given_id=params.client_order_id or "")]
     for command in await _stop_and_limit(caller, market, shared, prices, params.stop_trigger):
-        legs.append(Linked(command, parent=0, other=1 if legs[1:] else None))
+        legs.append(LinkedOrder(command, parent=0, other=1 if legs[1:] else None))
     start = params.stop_price if params.price is None else params.price
     if start is None and not await orders.last_use(caller, market.symbol, entry.cl_ord_id):
         book = await call.ctx.client.order_book(market.symbol, depth=1)
@@ -162,7 +162,7 @@ async def place_oco(call: Call, params: Oco) -> OrderList:
     }
     stop, limit = await _stop_and_limit(caller, market, shared, prices, params.stop_trigger)
     _check_beyond("price", params.price, params.stop_price, side)
-    legs = [Linked(stop, given_id=params.client_order_id), Linked(limit, other=0)]
+    legs = [LinkedOrder(stop, given_id=params.client_order_id), LinkedOrder(limit, other=0)]
     return await _place(caller, market, legs, "OCO")
 
 
@@ -230,7 +230,7 @@ async def _stop_and_limit(
     return [order.command(market, caller.account()) for order in wanted]
 
 
-async def _place(caller: Call, market: Market, legs: list[Linked], kind: str) -> OrderList:
+async def _place(caller: Call, market: Market, legs: list[LinkedOrder], kind: str) -> OrderList:
     try:
         placed = await place_list(caller, market, legs, kind, reuses_ids=False)
     except PartlyFailed as problem:  # a 4xx would claim that nothing has happened

@@ -14,12 +14,12 @@ from aiohttp import WSCloseCode, web
 from exchange.cancellation import cancel_until_done
 from exchange.client import AsyncClient
 from exchange.services.runtime import Context, Principal
-from exchange.services.runtime.ipc.shared_memory import Counts
+from exchange.services.runtime.ipc.shared_memory import UsageCounts
 from exchange.services.web.config import Config
-from exchange.services.web.market.monitor import Monitor, is_any_live
+from exchange.services.web.market.monitor import ClusterMonitor, is_any_live
 from exchange.services.web.problems import RETRIED, Problem, problem_of
-from exchange.services.web.streaming.peer import Peer, frame
-from exchange.services.web.streaming.topic import BARE, Envelope, Source, Topic
+from exchange.services.web.streaming.peer import WebSocketPeer, frame
+from exchange.services.web.streaming.topic import BARE, Envelope, Topic, TopicSource
 
 HEARTBEAT_S = 2.0
 OWNED_TOPICS_MAX = 64
@@ -27,17 +27,19 @@ TOPICS_PER_CONNECTION = 100
 """A node allows 256 streams on one connection."""
 
 
-class Hub:
+class WebSocketHub:
     """All WebSocket connections and topics of the web service, with their limits.
 
     It starts a topic for its first subscriber and stops it after its last.
     """
 
-    def __init__(self, ctx: Context[Config], monitors: list[Monitor], counts: Counts) -> None:
+    def __init__(
+        self, ctx: Context[Config], monitors: list[ClusterMonitor], counts: UsageCounts
+    ) -> None:
         self._ctx, self._counts = ctx, counts
         self._monitors = monitors
-        self._peers: dict[Peer, dict[str, Topic]] = {}
-        self._watches: dict[Peer, dict[Principal, Callable[[], None]]] = {}
+        self._peers: dict[WebSocketPeer, dict[str, Topic]] = {}
+        self._watches: dict[WebSocketPeer, dict[Principal, Callable[[], None]]] = {}
         self._topics: dict[tuple[str, Hashable], Topic] = {}
         self._tasks: dict[Topic, asyncio.Task[None]] = {}
         self._clients: dict[bool, list[AsyncClient]] = {True: [], False: []}
@@ -46,9 +48,11 @@ class Hub:
         ctx.cleanup.callback(self._forget_all)
 
     @asynccontextmanager
-    async def connection(self, request: web.Request, *, is_native: bool) -> AsyncIterator[Peer]:
+    async def connection(
+        self, request: web.Request, *, is_native: bool
+    ) -> AsyncIterator[WebSocketPeer]:
         """Accept a WebSocket, and drop its subscriptions when it ends."""
-        peer = await Peer.accept(request, is_native=is_native)
+        peer = await WebSocketPeer.accept(request, is_native=is_native)
         self._peers[peer] = {}
         self._has_peers.set()
         try:
@@ -61,7 +65,7 @@ class Hub:
             peer.close(WSCloseCode.OK, "")
 
     @asynccontextmanager
-    async def running(self, sources: Iterable[Source]) -> AsyncIterator[None]:
+    async def running(self, sources: Iterable[TopicSource]) -> AsyncIterator[None]:
         """Keep topics running from their initial state on, for a subscriber that is yet to come."""
         topics = []
         try:
@@ -75,7 +79,7 @@ class Hub:
             for topic in topics:
                 self._release(topic)
 
-    def bind(self, peer: Peer, principal: Principal) -> None:
+    def bind(self, peer: WebSocketPeer, principal: Principal) -> None:
         """Close the connection when the principal's credential is revoked or expires."""
         watches = self._watches.setdefault(peer, {})
         if principal not in watches:
@@ -83,13 +87,17 @@ class Hub:
                 principal, lambda fault: self.disconnect(peer, problem_of(fault))
             )
 
-    def unbind(self, peer: Peer, principal: Principal) -> None:
+    def unbind(self, peer: WebSocketPeer, principal: Principal) -> None:
         """Undo `bind`."""
         if stop := self._watches.get(peer, {}).pop(principal, None):
             stop()
 
     async def subscribe(
-        self, peer: Peer, source: Source, envelope: Envelope = BARE, reply: object = None
+        self,
+        peer: WebSocketPeer,
+        source: TopicSource,
+        envelope: Envelope = BARE,
+        reply: object = None,
     ) -> None:
         """Wait for the topic's initial state, then send `reply`, a snapshot and the updates."""
         subscribed, limit = self._peers[peer], self._ctx.config.subscriptions
@@ -111,7 +119,7 @@ class Hub:
             peer.send(reply)
         topic.join(peer, envelope)
 
-    def unsubscribe(self, peer: Peer, name: str) -> None:
+    def unsubscribe(self, peer: WebSocketPeer, name: str) -> None:
         """End a subscription, if it exists."""
         if topic := self._peers[peer].pop(name, None):
             self._release(topic, peer)
@@ -125,7 +133,7 @@ class Hub:
         topics = self._topics.items()
         return [topic for (name, own), topic in topics if own == scope and name.startswith(prefix)]
 
-    def keeps_up(self, peer: Peer) -> bool:
+    def keeps_up(self, peer: WebSocketPeer) -> bool:
         """Close a client whose unsent data is over the limit; return whether it is still open."""
         limit = self._ctx.config.send_buffer_bytes
         if peer.is_open and peer.unsent() > limit:
@@ -133,7 +141,7 @@ class Hub:
             self.disconnect(peer, Problem(429, "SLOW_READER", detail))
         return peer.is_open
 
-    def disconnect(self, peer: Peer, problem: Problem) -> None:
+    def disconnect(self, peer: WebSocketPeer, problem: Problem) -> None:
         """Close a connection, giving the cause and where its gapless topics resume."""
         if peer.is_native:
             topics = self._peers[peer].items()
@@ -151,7 +159,7 @@ class Hub:
         for peer in self._peers:
             self.disconnect(peer, Problem(503, "STOPPING", "the web service is stopping"))
 
-    def _start(self, source: Source) -> Topic:
+    def _start(self, source: TopicSource) -> Topic:
         if not self._counts.acquire("topics", self._ctx.config.topics):
             detail = f"this server is at its limit of {self._ctx.config.topics} topics"
             raise Problem(429, "TOO_MANY_TOPICS", detail)
@@ -195,7 +203,7 @@ class Hub:
         for peer in topic.peers():
             self.disconnect(peer, problem)
 
-    def _release(self, topic: Topic, peer: Peer | None = None) -> None:
+    def _release(self, topic: Topic, peer: WebSocketPeer | None = None) -> None:
         if peer:
             topic.leave(peer)
         topic.users -= 1

@@ -29,7 +29,7 @@ def frame(payload: bytes, kind: int = FINAL_TEXT) -> bytes:
     return struct.pack("!BBQ", kind, LENGTH_64, size) + payload
 
 
-class Peer:
+class WebSocketPeer:
     """One WebSocket client's connection, which is written to without waiting.
 
     aiohttp does the handshake, reading and pings; data goes straight to the transport.

@@ -13,7 +13,7 @@ import msgspec
 
 from exchange.client import AsyncClient
 from exchange.services.web.problems import RETRIED, Problem, problem_of
-from exchange.services.web.streaming.peer import Peer, frame
+from exchange.services.web.streaming.peer import WebSocketPeer, frame
 
 CONFLATE_BYTES = 64 << 10
 RETRY_S = 1.0
@@ -26,7 +26,7 @@ Envelope = tuple[bytes, bytes]
 BARE: Envelope = (b"", b"")
 
 
-class Update(NamedTuple):
+class TopicUpdate(NamedTuple):
     """One update that a WebSocket topic's producer yields.
 
     The first one holds the initial state and no new events.
@@ -45,7 +45,7 @@ class Update(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Source:
+class TopicSource:
     """The definition of a WebSocket topic: how to produce and render its updates.
 
     Sources with equal `name` and `scope` share one topic.
@@ -60,8 +60,8 @@ class Source:
     """
 
     name: str
-    produce: Callable[[Topic], AsyncGenerator[Update, None]]
-    render: Callable[[Update, Update | None], Iterable[object]]
+    produce: Callable[[Topic], AsyncGenerator[TopicUpdate, None]]
+    render: Callable[[TopicUpdate, TopicUpdate | None], Iterable[object]]
     conflate: bool
     scope: Hashable = None
     owner: str = ""
@@ -81,19 +81,19 @@ class Topic:
     """
 
     def __init__(
-        self, source: Source, client: AsyncClient, keeps_up: Callable[[Peer], bool]
+        self, source: TopicSource, client: AsyncClient, keeps_up: Callable[[WebSocketPeer], bool]
     ) -> None:
         self.source = source
         self.client = client
-        self.last: Update | None = None
+        self.last: TopicUpdate | None = None
         self.started = asyncio.Event()
         self.problem: Problem | None = None
         self.users = 0
         self.moves = 0
         self._keeps_up = keeps_up
         self._joined = asyncio.Event()
-        self._audiences: dict[Envelope, set[Peer]] = {}
-        self._lagging: dict[Peer, Envelope] = {}
+        self._audiences: dict[Envelope, set[WebSocketPeer]] = {}
+        self._lagging: dict[WebSocketPeer, Envelope] = {}
         self._snapshots: dict[Envelope, bytes] = {}
 
     @property
@@ -101,11 +101,11 @@ class Topic:
         """Where the stream continues; 0 before it has started."""
         return self.last.seq + 1 if self.last else 0
 
-    def peers(self) -> list[Peer]:
+    def peers(self) -> list[WebSocketPeer]:
         """All subscribers."""
         return [*self._lagging, *(peer for peers in self._audiences.values() for peer in peers)]
 
-    def join(self, peer: Peer, envelope: Envelope) -> None:
+    def join(self, peer: WebSocketPeer, envelope: Envelope) -> None:
         """Send a snapshot, and updates from then on."""
         self.leave(peer)
         self._audiences.setdefault(envelope, set()).add(peer)
@@ -115,7 +115,7 @@ class Topic:
         self._report_stale([peer])
         self._joined.set()
 
-    def leave(self, peer: Peer) -> None:
+    def leave(self, peer: WebSocketPeer) -> None:
         """Stop sending to a subscriber."""
         self._lagging.pop(peer, None)
         for envelope, peers in list(self._audiences.items()):
@@ -161,7 +161,7 @@ class Topic:
                 while self.source.replay and any(peer.unsent() for peer in self.peers()):  # noqa: ASYNC110 - transports have no drain event
                     await asyncio.sleep(DRAIN_POLL_S)
 
-    def _publish(self, update: Update, before: Update | None) -> None:
+    def _publish(self, update: TopicUpdate, before: TopicUpdate | None) -> None:
         for envelope, peers in self._audiences.items():
             frames = self._frames(update, before, envelope)
             for peer in peers:
@@ -173,12 +173,12 @@ class Topic:
                     peer.write(frames)
             peers.difference_update(self._lagging)
 
-    def _frames(self, update: Update, before: Update | None, envelope: Envelope) -> bytes:
+    def _frames(self, update: TopicUpdate, before: TopicUpdate | None, envelope: Envelope) -> bytes:
         head, tail = envelope
         messages = self.source.render(update, before)
         return b"".join(frame(head + msgspec.json.encode(message) + tail) for message in messages)
 
-    def _report_stale(self, peers: list[Peer]) -> None:
+    def _report_stale(self, peers: list[WebSocketPeer]) -> None:
         for peer in peers:
             if self.problem and peer.is_native and self._keeps_up(peer):
                 peer.send({"type": "stale", "topic": self.source.name, **self.problem.fields()})

@@ -11,7 +11,7 @@ from exchange.client.transport.streams import ResumingStream
 from exchange.services.web.decoding import View
 from exchange.services.web.market.public_views import Levels, checksum, levels_view
 from exchange.services.web.market.units import Markets
-from exchange.services.web.streaming.topic import Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicUpdate
 
 CADENCE_S = 0.1
 
@@ -58,7 +58,7 @@ async def paced(
 
 async def book_updates(
     markets: Markets, symbol: str, depth: int, topic: Topic
-) -> AsyncGenerator[Update, None]:
+) -> AsyncGenerator[TopicUpdate, None]:
     """The best `depth` levels as changes against what the topic last published.
 
     Comparing states keeps the deltas right across failovers, and brings in levels that move up
@@ -84,7 +84,7 @@ async def book_updates(
                 delta = BookLevels(
                     _changes(before.bids, bids), _changes(before.asks, asks), now.checksum
                 )
-                yield Update(delta, book.seq, now, reset=is_older)
+                yield TopicUpdate(delta, book.seq, now, reset=is_older)
 
 
 def _changes(before: Levels, after: Levels) -> Levels:

@@ -15,10 +15,10 @@ from exchange.services.web.trading import orders, retries
 from exchange.services.web.trading.account import account_of
 from exchange.services.web.trading.checks import check_trigger
 from exchange.services.web.trading.lists import (
-    Found,
-    Linked,
+    ExistingOrder,
+    LinkedOrder,
     Outcome,
-    Sent,
+    PlacedOrder,
     digest_of,
     find_placed,
 )
@@ -28,7 +28,7 @@ from exchange.services.web.trading.orders import Records
 from exchange.services.web.trading.tags import read_tags
 
 
-def _name_legs(legs: list[Linked], list_name: str, kind: str, account: str) -> None:
+def _name_legs(legs: list[LinkedOrder], list_name: str, kind: str, account: str) -> None:
     """Derive the missing ids from one that the client gave, so that a retry has the same ones."""
     given = [leg.given_id for leg in legs]
     seed = next(filter(None, [list_name, *given]), legs[0].command.cl_ord_id)
@@ -54,7 +54,7 @@ def _is_fresh(records: Records) -> bool:
 
 
 async def _check(
-    call: Call, market: Market, legs: list[Linked], name: str, *, is_named: bool
+    call: Call, market: Market, legs: list[LinkedOrder], name: str, *, is_named: bool
 ) -> None:
     """Refuse a name that is in use, and a stop that the engine would release at once."""
     await orders.require_tags(call, market)
@@ -70,7 +70,13 @@ async def _check(
 
 
 async def place_list(
-    call: Call, market: Market, legs: list[Linked], kind: str, *, name: str = "", reuses_ids: bool
+    call: Call,
+    market: Market,
+    legs: list[LinkedOrder],
+    kind: str,
+    *,
+    name: str = "",
+    reuses_ids: bool,
 ) -> list[Outcome]:
     """Place a list, or what a retry finds missing of it, and return each order's outcome.
 
@@ -91,7 +97,7 @@ async def place_list(
             await check_exits(call, market, commands[0], exits)
     if len(records) < len(commands):
         return await send_recorded(call, market, commands, records)
-    return [*map(Found, records)]
+    return [*map(ExistingOrder, records)]
 
 
 async def _send_whole(call: Call, market: Market, commands: list[pb.NewOrder]) -> list[Outcome]:
@@ -103,6 +109,6 @@ async def _send_whole(call: Call, market: Market, commands: list[pb.NewOrder]) -
         orders.name_shard(call, market, rejection)
         raise
     return [
-        Sent(command, orders.with_terms(command, await retries.restored(call, reports)))
+        PlacedOrder(command, orders.with_terms(command, await retries.restored(call, reports)))
         for command, reports in zip(commands, answers, strict=True)
     ]

@@ -21,7 +21,7 @@ from exchange.services.web.trading.tags import NO_TAGS, Row, Tags, order_id
 OPEN = frozenset({api.ORD_STATUS_NEW, api.ORD_STATUS_PARTIALLY_FILLED, api.ORD_STATUS_SUSPENDED})
 
 
-class Linked(NamedTuple):
+class LinkedOrder(NamedTuple):
     """One order of an order list, such as OCO, before it is sent.
 
     `parent` and `other` are the numbers of those that it is linked to.
@@ -34,20 +34,20 @@ class Linked(NamedTuple):
     tags: Tags = NO_TAGS
 
 
-class Found(NamedTuple):
+class ExistingOrder(NamedTuple):
     """An order of a list that an earlier attempt of the same request has placed."""
 
     record: OrderRecord
 
 
-class Sent(NamedTuple):
+class PlacedOrder(NamedTuple):
     """An order of a list that this request has placed, with its execution reports."""
 
     command: pb.NewOrder
     reports: Reports
 
 
-class Canceled(NamedTuple):
+class CanceledOrder(NamedTuple):
     """The result of cancelling one order of a list, with the order as it was before.
 
     Without a `report` it had ended, and `record` says how.
@@ -58,7 +58,7 @@ class Canceled(NamedTuple):
     report: AnyReport | None = None
 
 
-Outcome = Found | Sent | Canceled
+Outcome = ExistingOrder | PlacedOrder | CanceledOrder
 
 
 class PartlyFailed(Problem):
@@ -71,9 +71,9 @@ class PartlyFailed(Problem):
 
 def row_of(one: Outcome) -> Row:
     """The newest known state of an order."""
-    if isinstance(one, Sent):
+    if isinstance(one, PlacedOrder):
         return one.reports[-1]
-    return one.report if isinstance(one, Canceled) and one.report else one.record.order
+    return one.report if isinstance(one, CanceledOrder) and one.report else one.record.order
 
 
 def digest_of(*parts: bytes | str, size: int = 11) -> str:
@@ -103,11 +103,11 @@ async def cancel_each(
     for record in records:
         name = request_id or new_id()
         try:
-            outcomes.append(Canceled(record, name, await orders.withdraw(call, record, name)))
+            outcomes.append(CanceledOrder(record, name, await orders.withdraw(call, record, name)))
             request_id = ""
         except Problem as problem:
             if problem.code != "TOO_LATE":
                 raise
             ended = await orders.find(call, market.symbol, record.order.order_id, "")
-            outcomes.append(Canceled(ended, name))
+            outcomes.append(CanceledOrder(ended, name))
     return outcomes

@@ -13,7 +13,7 @@ from click.testing import CliRunner
 
 from cli.certify.run import certify
 from cli.exchange import main
-from tests.ouch_rig import Ouch, cancel, enter, frame, replace
+from tests.ouch_rig import OuchClient, cancel, enter, frame, replace
 from tests.waiting import eventually
 
 
@@ -42,7 +42,7 @@ class Member:
 
     async def login(self, *_, **position):
         venue = self.venue
-        self.link = await Ouch.connect(
+        self.link = await OuchClient.connect(
             venue["endpoint"], venue["username"], venue["password"], **position
         )
         self.reading = asyncio.create_task(self.read())
@@ -128,7 +128,7 @@ async def test_each_mistake_fails_its_own_case():
 async def test_a_wrong_password_fails_the_login_and_skips_the_rest():
     class Forgetful(Member):
         async def login(self, *_):
-            await Ouch.connect(self.venue["endpoint"], self.venue["username"], "wrong")
+            await OuchClient.connect(self.venue["endpoint"], self.venue["username"], "wrong")
 
     passed, summary = await examine(member := Forgetful(), only={"order"})
     assert (passed, summary["failed"], summary["skipped"]) == (False, 1, 7)

@@ -25,7 +25,7 @@ from cli.security import pki
 from exchange.config import RetentionConfig, load_config
 from exchange.config.cluster_config import REGISTER_FILE
 from exchange.node.data.open_data import open_data
-from exchange.rpc.access.certificate_expiry import shake_hands
+from exchange.rpc.access.tls.certificate_expiry import shake_hands
 from replication.links.identity import LinkIdentity
 from storage.child import child_environment
 from storage.errors import StorageError

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from cli.inspection.first_difference import EventSpan, State, first_difference
+from cli.inspection.first_difference import ComparedState, EventSpan, first_difference
 from exchange.engine.build import build_engine
 from exchange.feeds.index.history_range import range_digest
 from exchange.model.batches.batch import EventBatch
@@ -32,7 +32,7 @@ def epochs(nodes: list[str]) -> tuple[list[bytes], bytes]:
 class Memory:
     """A copy in memory."""
 
-    def __init__(self, name: str, batches: list[bytes], state: State | None) -> None:
+    def __init__(self, name: str, batches: list[bytes], state: ComparedState | None) -> None:
         self.name = name
         self.batches = [EventBatch(raw) for raw in batches if EventBatch(raw).head.event_count]
         self.state = state
@@ -57,7 +57,7 @@ class Memory:
     def chain_digest(self, log_index: int) -> bytes | None:
         return None
 
-    def state_at(self, log_index: int | None) -> State | None:
+    def state_at(self, log_index: int | None) -> ComparedState | None:
         return self.state
 
 
@@ -65,7 +65,7 @@ def copies(one: list[str], two: list[str]) -> tuple[Memory, Memory]:
     made = []
     for name, nodes in (("one", one), ("two", two)):
         batches, state = epochs(nodes)
-        made.append(Memory(name, batches, State(len(nodes), state)))
+        made.append(Memory(name, batches, ComparedState(len(nodes), state)))
     return made[0], made[1]
 
 
@@ -105,10 +105,10 @@ def test_what_is_dropped_during_the_comparison_is_no_difference() -> None:
     """Retention runs when it likes; a real difference after it is still found."""
     batches, state = epochs(["n1"] * 200)
     other, _ = epochs([*["n1"] * 150, "n2", *["n1"] * 49])
-    one = Forgetful("one", batches, State(200, state))
+    one = Forgetful("one", batches, ComparedState(200, state))
     assert first_difference(one, Memory("two", batches, None)).kind == "none"
     assert one.bounds()[0] > 50
-    one = Forgetful("one", batches, State(200, state))
+    one = Forgetful("one", batches, ComparedState(200, state))
     found = first_difference(one, Memory("two", other, None))
     assert (found.kind, found.seq) == ("events", 151)
 
@@ -123,7 +123,7 @@ def test_states_that_differ_are_told_by_row() -> None:
     batches, state = epochs(["n1"] * 5)
     changed = bytearray(state)
     changed[20] ^= 1
-    two.state = State(5, bytes(changed))
+    two.state = ComparedState(5, bytes(changed))
     found = first_difference(one, two)
     assert (found.kind, found.log_index, found.subject) == ("state", 5, "row 1 of HeadRow")
     assert found.left != found.right

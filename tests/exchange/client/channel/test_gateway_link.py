@@ -9,15 +9,15 @@ from contextlib import aclosing, closing
 
 import pytest
 
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from cli.security import pki
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import AsyncClient, AuthenticationError, ClientError, Terms, Tls, instrument
-from exchange.client.channel.machine import SessionMachine
+from exchange.client.channel.command_tracker import CommandTracker
 from exchange.client.errors import read_fault
 from exchange.client.messages import FeeSchedule
 from exchange.client.orders import report_tail
-from exchange.client.orders.carriers import Session
+from exchange.client.orders.carriers import SessionContext
 from exchange.client.transport import route
 from exchange.client.transport.caller import submit_plain
 from exchange.config.node_config import LimitsConfig, NodeConfig, TlsConfig
@@ -75,8 +75,10 @@ def messages(reports):
 
 class Trader:
     async def log_on(self, client, **options):
-        self.machine, self.ended = SessionMachine(), asyncio.get_running_loop().create_future()
-        session = Session(client, self.machine, self._answer, self.ended.set_result, **options)
+        self.machine, self.ended = CommandTracker(), asyncio.get_running_loop().create_future()
+        session = SessionContext(
+            client, self.machine, self._answer, self.ended.set_result, **options
+        )
         self.carrier = await session.log_on()
         return self
 

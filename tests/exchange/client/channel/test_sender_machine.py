@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.client.channel.machine import MESSAGE_BYTES_SPARE, SessionMachine
+from exchange.client.channel.command_tracker import MESSAGE_BYTES_SPARE, CommandTracker
 from exchange.protocols.gateway_link.commands import PlainCancel
 
 ROOMY = pb.LogonAck(commands_max=3, message_bytes_max=1 << 20)
 
 
 def machine_with(*commands):
-    machine = SessionMachine()
+    machine = CommandTracker()
     for command in commands:
         machine.add(machine.encode(command), command.cl_ord_id)
     return machine
@@ -45,7 +45,7 @@ def test_what_was_in_flight_goes_first_with_its_numbers_and_is_in_doubt():
 
 
 def test_a_post_that_was_half_answered_is_answered_whole_again():
-    machine = SessionMachine()
+    machine = CommandTracker()
     for message in machine.split((pb.CancelOrder(cl_ord_id=name) for name in "abcd"), ROOMY):
         machine.add(message, None)
     first = sent(machine)

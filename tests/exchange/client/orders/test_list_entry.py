@@ -10,7 +10,7 @@ from contextlib import AsyncExitStack
 import pytest
 
 from cli.local.cluster_files import lay_out
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from exchange.api.v1.latency_service_pb2 import SetFairnessRequest
 from exchange.client import AsyncClient, ClientError, Terms
 from exchange.model.reject import RejectReason

@@ -253,7 +253,7 @@ async def test_an_unexpected_error_of_a_new_logon_is_named(proxy, monkeypatch, c
         AsyncClient(proxy.address, member="alice", timeout=60) as client,
         client.order_session() as session,
     ):
-        monkeypatch.setattr("exchange.client.orders.carriers.Session.log_on", broken)
+        monkeypatch.setattr("exchange.client.orders.carriers.SessionContext.log_on", broken)
         proxy.answers.is_dropping = True
         (pending,) = await session.post(orders(1))
         proxy.cut()

@@ -17,7 +17,7 @@ from exchange.client.errors import Fault, SeqNotAvailableError
 from exchange.client.orders.carriers import SILENT_S
 from exchange.client.transport.caller import ATTEMPT_S_SEVERAL
 from exchange.client.transport.endpoints import ORDER_SERVICE
-from exchange.client.transport.route import Route
+from exchange.client.transport.route import ClusterRoute
 from exchange.client.transport.streams import SILENCE_S, messages_of
 from exchange.errors import NotLeader
 from exchange.feeds.readers.subscription import HistoryGone
@@ -254,7 +254,7 @@ def _busiest(one: TcpRelay, two: TcpRelay) -> TcpRelay:
 
 def test_transport_timeout_switches_connection_but_server_timeout_does_not() -> None:
     async def check() -> None:
-        route = Route(("127.0.0.1:1", "127.0.0.1:2"), None, ORDER_SERVICE)
+        route = ClusterRoute(("127.0.0.1:1", "127.0.0.1:2"), None, ORDER_SERVICE)
         line = route.current
         route.on_fault(Fault("DEADLINE_EXCEEDED", "DEADLINE_EXCEEDED", "", True), line)
         assert route.current is line
@@ -269,7 +269,7 @@ def test_transport_timeout_switches_connection_but_server_timeout_does_not() -> 
 
 
 async def test_no_lease_switches_connection() -> None:
-    route = Route(("127.0.0.1:1", "127.0.0.1:2"), None, ORDER_SERVICE)
+    route = ClusterRoute(("127.0.0.1:1", "127.0.0.1:2"), None, ORDER_SERVICE)
     hint = {"leader_endpoint": "127.0.0.1:1"}
     route.on_fault(Fault("UNAVAILABLE", "NOT_LEADER", "", True, 0.0, hint), route.current)
     for _ in ("direct", "home"):
@@ -281,7 +281,7 @@ async def test_no_lease_switches_connection() -> None:
 
 
 async def test_connection_waiter_follows_a_redirect(venue: Venue) -> None:
-    route = Route(("127.0.0.1:1", "127.0.0.1:2"), None, "")  # nobody is there
+    route = ClusterRoute(("127.0.0.1:1", "127.0.0.1:2"), None, "")  # nobody is there
     loop = asyncio.get_running_loop()
     waiting = asyncio.create_task(route.ready(loop.time() + TIMEOUT_S))
     await asyncio.sleep(0.05)
@@ -353,7 +353,7 @@ async def test_resumed_stream_waits_for_lagging_node_but_future_start_seq_fails(
 @pytest.mark.usefixtures("loop_clock")
 async def test_connection_switch_does_not_cancel_a_waiter(passes: int) -> None:
     """Closing the old channel during the waiter's health probe must not cancel its task."""
-    route = Route(("127.0.0.1:1", "127.0.0.1:2"), None, ORDER_SERVICE)
+    route = ClusterRoute(("127.0.0.1:1", "127.0.0.1:2"), None, ORDER_SERVICE)
     line, failed = route.current, grpc.ChannelConnectivity.TRANSIENT_FAILURE
     while (state := line.channel.get_state(try_to_connect=True)) is not failed:
         await line.channel.wait_for_state_change(state)

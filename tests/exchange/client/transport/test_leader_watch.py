@@ -16,7 +16,7 @@ from exchange.client import AsyncClient
 from exchange.client.transport import leader_watch, streams
 from exchange.client.transport.endpoints import ORDER_SERVICE
 from exchange.client.transport.leader_watch import Takeover
-from exchange.rpc.access.callers import Callers
+from exchange.rpc.access.call_limits.callers import CallLimiter
 from exchange.rpc.health_service import HealthService
 from exchange.tcp_relay import TcpRelay
 from tests.waiting import eventually
@@ -27,7 +27,7 @@ class Node:
 
     def __init__(self, name, epoch, cluster_id="c"):
         self.header = {"node": name, "epoch": epoch, "cluster_id": cluster_id}
-        self.health = HealthService(Callers(calls_max=100, caller_calls_max=100))
+        self.health = HealthService(CallLimiter(calls_max=100, caller_calls_max=100))
         self.health.set(ORDER_SERVICE, healthy=False)
 
     async def status(self, *_):

@@ -6,7 +6,7 @@ import pytest
 
 from exchange.client import ClientError, OutcomeUnknownError, UnavailableError
 from exchange.client.errors import Fault, OverloadedError, ServerFaultError, error_of
-from exchange.client.transport.retry import BACKOFF_S_MAX, Attempts
+from exchange.client.transport.retry import BACKOFF_S_MAX, RetryState
 
 LOST = Fault("UNAVAILABLE", "UNAVAILABLE", "connection lost")
 LATE = Fault("DEADLINE_EXCEEDED", "DEADLINE_EXCEEDED", "late")
@@ -22,7 +22,7 @@ DENIED = Fault("PERMISSION_DENIED", "NOT_YOURS", "no", is_of_exchange=True)
 
 def end_of(*faults: Fault, key: str = "k") -> ClientError:
     """The error of a call that met these faults, one second apart, within three seconds."""
-    attempts = Attempts(key, deadline=3.0)
+    attempts = RetryState(key, deadline=3.0)
     for second, fault in enumerate(faults):
         attempts.sent += 1
         try:
@@ -35,13 +35,13 @@ def end_of(*faults: Fault, key: str = "k") -> ClientError:
 
 @pytest.mark.parametrize("fault", [LOST, LATE, RESET, STOPPING, FULL])
 def test_transient_faults_are_retried(fault: Fault) -> None:
-    assert 0 < Attempts("k", deadline=60.0).wait_s(fault, 0.0) < 1
+    assert 0 < RetryState("k", deadline=60.0).wait_s(fault, 0.0) < 1
 
 
 @pytest.mark.parametrize("fault", [INVALID, DENIED, DISK, BROKEN, NO_MARKET])
 def test_permanent_faults_are_not_retried(fault: Fault) -> None:
     with pytest.raises(ClientError):
-        Attempts("", deadline=60.0).wait_s(fault, 0.0)
+        RetryState("", deadline=60.0).wait_s(fault, 0.0)
 
 
 @pytest.mark.parametrize("fault", [LOST, LATE, RESET])
@@ -81,12 +81,12 @@ def test_internal_error_makes_a_command_outcome_unknown() -> None:
 
 
 def test_backoff_is_capped_and_honors_retry_after() -> None:
-    attempts = Attempts("k", deadline=1e9)
+    attempts = RetryState("k", deadline=1e9)
     waits = [attempts.wait_s(LOST, 0.0) for _ in range(20)]
 
     assert waits[0] < 0.05
     assert max(waits) <= BACKOFF_S_MAX
-    assert Attempts("k", deadline=60.0).wait_s(FULL, 0.0) >= 0.5
+    assert RetryState("k", deadline=60.0).wait_s(FULL, 0.0) >= 0.5
 
 
 def test_unexpected_status_maps_to_server_fault_error() -> None:

@@ -14,7 +14,7 @@ import pytest
 from exchange.engine.build import BUILT_ENGINES, build_engine
 from exchange.engine.port import NATIVE
 from exchange.engine.reference.book.all_or_none import MET_AGAIN_MAX
-from exchange.engine.reference.book.availability import MET_MAX
+from exchange.engine.reference.book.executable_qty import MET_MAX
 from exchange.engine.reference.dark.dark_cross import OWN_PASSED_MAX
 from exchange.model.command import (
     Command,

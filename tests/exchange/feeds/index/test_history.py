@@ -15,8 +15,8 @@ from hypothesis import strategies as st
 
 from chaos.sim.memory_stores import MemoryEventStore
 from exchange.errors import Overloaded
-from exchange.feeds.index import history as history_module
-from exchange.feeds.index.history import History
+from exchange.feeds.index import event_index as history_module
+from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.index.index_keys import index_keys
 from exchange.feeds.readers.subscription import HistoryGone
 from exchange.model.batches import packed_batch
@@ -103,7 +103,7 @@ async def test_waiting_batches_are_written_in_one_transaction() -> None:
             super().append(batches)
 
     market = MarketRun()
-    history: History[Any] = History(Counting(), EventBatchRecord, raising)
+    history: EventIndex[Any] = EventIndex(Counting(), EventBatchRecord, raising)
     for batch in market.batches:
         history.on_batch(batch)
     await history.settle()
@@ -131,7 +131,7 @@ async def test_no_reader_waits_for_a_write_or_is_misled_by_it() -> None:
 
     market = MarketRun()
     market.send(buy(1, "a", 10, 1000), sell(2, "b", 10, 1000))
-    history: History[Any] = History(Slow(), EventBatchRecord, raising)
+    history: EventIndex[Any] = EventIndex(Slow(), EventBatchRecord, raising)
     for batch in market.batches:
         history.on_batch(batch)
     write = asyncio.create_task(history.settle())
@@ -159,7 +159,7 @@ async def test_a_reader_that_gives_up_loses_no_batch() -> None:
     market = MarketRun()
     for number in range(4):
         market.send(buy(1, f"a{number}", 10, 1000))
-    history: History[Any] = History(Slow(), EventBatchRecord, raising)
+    history: EventIndex[Any] = EventIndex(Slow(), EventBatchRecord, raising)
     for batch in market.batches[:-1]:
         history.on_batch(batch)
         with pytest.raises(TimeoutError):  # the first while it writes, the others behind it
@@ -180,8 +180,8 @@ def test_a_replay_meets_what_was_stored_in_another_form(stored_packed: bool) -> 
     for number in range(40):
         market.send(buy(1, f"a{number}", 10, 1000 + number))
 
-    def replay(batches: list[EventBatch], *, packs: bool) -> History[Any]:
-        history: History[Any] = History(store, EventBatchRecord, raising)
+    def replay(batches: list[EventBatch], *, packs: bool) -> EventIndex[Any]:
+        history: EventIndex[Any] = EventIndex(store, EventBatchRecord, raising)
         with mock.patch.object(packed_batch, "NATIVE_SCAN", packs and NATIVE_SCAN):
             history.replayed(batches)
         return history
@@ -224,7 +224,7 @@ async def test_what_is_dropped_under_a_reader_is_gone_and_no_fault() -> None:
             return super().scan_index(prefix, **more)
 
     market = MarketRun()
-    history: History[Any] = History(Dropping(), EventBatchRecord, raising)
+    history: EventIndex[Any] = EventIndex(Dropping(), EventBatchRecord, raising)
     history.replayed(market.batches)
     history.on_batch(market.send(buy(1, "a", 10, 1000)))
     history.on_batch(market.send(buy(1, "b", 10, 1000)))
@@ -269,7 +269,7 @@ async def test_the_period_alone_writes_what_waits() -> None:
 async def test_stopping_writes_what_waits() -> None:
     market = MarketRun()
     store = MemoryEventStore()
-    history: History[Any] = History(store, EventBatchRecord, raising)
+    history: EventIndex[Any] = EventIndex(store, EventBatchRecord, raising)
     history.start()
     for batch in market.batches:
         history.on_batch(batch)
@@ -298,7 +298,7 @@ async def test_a_store_that_fails_is_a_fault_of_the_node() -> None:
             raise DiskFaultError(Path("index"), "no space left")
 
     faults: list[BaseException] = []
-    history: History[Any] = History(Failing(), EventBatchRecord, faults.append)
+    history: EventIndex[Any] = EventIndex(Failing(), EventBatchRecord, faults.append)
     history.on_batch(MarketRun().batches[0])
     with pytest.raises(DiskFaultError):
         await history.settle()
@@ -340,7 +340,7 @@ async def test_damage_that_a_reader_meets_is_final() -> None:
             raise CorruptionError("data.mdb", "events", str(seq), what="CRC32C", action="stop")
 
     faults: list[BaseException] = []
-    history: History[Any] = History(Damaged(), EventBatchRecord, faults.append)
+    history: EventIndex[Any] = EventIndex(Damaged(), EventBatchRecord, faults.append)
     with pytest.raises(CorruptionError):
         history.read_from(1)
     assert [type(fault) for fault in faults] == [CorruptionError]
@@ -352,8 +352,10 @@ async def test_only_the_last_writes_are_read_from_memory(room, held, monkeypatch
     for number in range(6):
         market.send(buy(1, f"a{number}", 10, 1000))
     batches = market.batches
-    monkeypatch.setattr("exchange.feeds.index.history.RECENT_BYTES", room * len(batches[-1].raw))
-    history = History(MemoryEventStore(), EventBatchRecord, raising)
+    monkeypatch.setattr(
+        "exchange.feeds.index.event_index.RECENT_BYTES", room * len(batches[-1].raw)
+    )
+    history = EventIndex(MemoryEventStore(), EventBatchRecord, raising)
     for batch in batches:
         history.on_batch(batch)
         await history.settle()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.engine.build import build_engine
-from exchange.feeds.market.order_queues import Action, OrderQueues, saved_queues, unpack_changes
+from exchange.feeds.market.order_queues import BookAction, OrderQueues, saved_queues, unpack_changes
 from exchange.model.batches.event_scan import NATIVE_SCAN
 from tests.effort import often
 from tests.exchange.feeds.random_market import random_batches
@@ -24,7 +24,7 @@ def compare(seed, entries, kind=Course):
     for batch in random_batches(engine, seed, entries, kind):
         for change in unpack_changes(queues.apply(batch)):
             if change.reference:
-                qty = change.qty if change.action == Action.ADD else -change.qty
+                qty = change.qty if change.action == BookAction.ADD else -change.qty
                 assert received.pop(change.reference, 0) + qty == change.remaining
             if change.remaining:
                 received[change.reference] = change.remaining

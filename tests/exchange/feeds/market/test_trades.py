@@ -11,14 +11,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from exchange.feeds.index import history as history_module
+from exchange.feeds.index import event_index as history_module
 from exchange.feeds.index import index_groups
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.index.index_keys import KEY, SEQ_VALUE, Revision, index_keys
 from exchange.feeds.index.ports import IndexKeys
 from exchange.feeds.market import trades
 from exchange.feeds.market.trades import TradeFeed, TradeSubscription, TradeTick, ticks
-from exchange.feeds.readers.read_scheduler import Turns
+from exchange.feeds.readers.read_scheduler import ReadScheduler
 from exchange.feeds.readers.subscription import HistoryGone, SlowReader
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.excerpt import Excerpt, Print
@@ -38,9 +38,9 @@ class Rig:
 
     def __init__(self) -> None:
         self.market = MarketRun()
-        self.history: History[Any] = memory_history()
+        self.history: EventIndex[Any] = memory_history()
         self.history.replayed(self.market.batches)
-        self.feed = TradeFeed(self.history, Turns())
+        self.feed = TradeFeed(self.history, ReadScheduler())
 
     def send(self, *commands: Command) -> None:
         batch = self.market.send(*commands)

@@ -10,10 +10,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.members import executions
 from exchange.feeds.members.executions import ExecutionFeed, ExecutionSubscription
-from exchange.feeds.readers.read_scheduler import Turns
+from exchange.feeds.readers.read_scheduler import ReadScheduler
 from exchange.feeds.readers.subscription import HistoryGone, SlowReader
 from exchange.model.batches import excerpt
 from exchange.model.command import Command
@@ -75,9 +75,9 @@ class Rig:
 
     def __init__(self) -> None:
         self.market = MarketRun()
-        self.history: History[Any] = memory_history()
+        self.history: EventIndex[Any] = memory_history()
         self.history.replayed(self.market.batches)
-        self.feed = ExecutionFeed(self.history, Turns())
+        self.feed = ExecutionFeed(self.history, ReadScheduler())
 
     def send(self, *commands: Command) -> None:
         batch = self.market.send(*commands)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from exchange.feeds.market.order_books import OrderBooks
-from exchange.feeds.readers.cadence import Cadence
+from exchange.feeds.readers.cadence import PublishThrottle
 from tests.exchange.feeds.market_run import MarketRun
 from tests.recorder import buy
 
 
 async def test_without_budget_all_readers_get_one_conflated_update():
-    market, books = MarketRun(), OrderBooks(cadence := Cadence(share=1))
+    market, books = MarketRun(), OrderBooks(cadence := PublishThrottle(share=1))
     readers = [books.subscribe(1) for _ in range(3)]
     for reader in readers:
         await anext(reader)

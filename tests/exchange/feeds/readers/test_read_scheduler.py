@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from exchange.feeds.readers.read_scheduler import MOVES_S, SLICE_S, Turns
+from exchange.feeds.readers.read_scheduler import MOVES_S, SLICE_S, ReadScheduler
 
 ROW_S = SLICE_S / 4
 ROWS = 100
@@ -47,7 +47,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
 async def test_however_many_read_one_slice_is_made_between_two_turns_of_others(
     clock: Clock,
 ) -> None:
-    turns = Turns()
+    turns = ReadScheduler()
     made_between: list[float] = []
     is_over = False
 
@@ -70,7 +70,7 @@ async def test_however_many_read_one_slice_is_made_between_two_turns_of_others(
 async def test_readers_have_half_of_the_time_while_the_market_moves(
     clock: Clock, *, moves: bool, share: float
 ) -> None:
-    turns = Turns()
+    turns = ReadScheduler()
     clock.now += MOVES_S
 
     def rows() -> Iterator[int]:
@@ -86,13 +86,13 @@ async def test_readers_have_half_of_the_time_while_the_market_moves(
 
 async def test_what_is_looked_at_in_vain_takes_turns_too(clock: Clock) -> None:
     nothing: Iterator[int | None] = (None for _ in clock.rows(ROWS))
-    pages = [page async for page in Turns().pages(nothing)]
+    pages = [page async for page in ReadScheduler().pages(nothing)]
     assert len(pages) >= ROWS * ROW_S / (SLICE_S + ROW_S)
     assert not any(pages)
 
 
 async def test_a_reader_that_fails_or_goes_away_leaves_the_line_to_the_next(clock: Clock) -> None:
-    turns = Turns()
+    turns = ReadScheduler()
 
     def failing() -> Iterator[int]:
         yield from clock.rows(ROWS)

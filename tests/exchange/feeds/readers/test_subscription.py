@@ -7,7 +7,7 @@ import weakref
 
 import pytest
 
-from exchange.feeds.readers.subscription import TAKEN_WEIGHT, LiveQueue, Readers, SlowReader
+from exchange.feeds.readers.subscription import TAKEN_WEIGHT, LiveQueue, SlowReader, Subscribers
 
 
 async def test_a_reader_gets_all_that_waits_at_once_and_in_order() -> None:
@@ -95,7 +95,7 @@ async def test_the_bound_counts_what_items_weigh() -> None:
 
 
 def test_readers_are_counted_once_however_they_go() -> None:
-    readers = Readers[FakeReader]()
+    readers = Subscribers[FakeReader]()
     one, two = FakeReader(readers), FakeReader(readers)
     for followed, reader in ((1, one), (1, two), (2, one)):
         readers.add(followed, reader)
@@ -110,7 +110,7 @@ def test_readers_are_counted_once_however_they_go() -> None:
 class FakeReader:
     """Follows 1 or 2, and leaves when it is closed."""
 
-    def __init__(self, readers: Readers[FakeReader]) -> None:
+    def __init__(self, readers: Subscribers[FakeReader]) -> None:
         self._readers = readers
 
     def close(self) -> None:

@@ -11,10 +11,10 @@ import pytest
 from chaos.rig.cluster import Cluster
 from exchange.config.node_config import ClockConfig
 from exchange.node.cluster import clock_watch
-from exchange.node.cluster.clock_vote import Reading, better, judge
+from exchange.node.cluster.clock_vote import ClockReading, better, judge
 from exchange.sequencer.clock import FOLLOW_NS, SystemClock
 from tests.replication.lab import Lab
-from tests.replication.protocol.test_leaderless import alarm_of
+from tests.replication.protocol.test_no_primary_alarm import alarm_of
 from tests.waiting import TIMEOUT_S, eventually
 
 S, DAYS_S = 10**9, 3 * 86_400
@@ -35,16 +35,16 @@ S, DAYS_S = 10**9, 3 * 86_400
     ],
 )
 def test_the_majority_decides_and_without_one_the_fastest_clock_waits(own, others, alarm, may_lead):
-    peers = {f"n{number}": Reading(other * S) for number, other in enumerate(others)}
-    verdict = judge(Reading(own * S), peers, 2 * S)
+    peers = {f"n{number}": ClockReading(other * S) for number, other in enumerate(others)}
+    verdict = judge(ClockReading(own * S), peers, 2 * S)
     assert (bool(verdict.difference), verdict.may_lead) == (alarm, may_lead)
 
 
 def test_a_slow_answer_neither_makes_nor_hides_an_outlier():
-    assert judge(Reading(0), {"a": Reading(5 * S, error_ns=5 * S)}, 2 * S).may_lead
-    exact = Reading(3 * S, error_ns=1000)
-    assert better(exact, Reading(2 * S, error_ns=2 * S, taken_ns=S)) == exact
-    changed = Reading(0, error_ns=S, taken_ns=S)
+    assert judge(ClockReading(0), {"a": ClockReading(5 * S, error_ns=5 * S)}, 2 * S).may_lead
+    exact = ClockReading(3 * S, error_ns=1000)
+    assert better(exact, ClockReading(2 * S, error_ns=2 * S, taken_ns=S)) == exact
+    changed = ClockReading(0, error_ns=S, taken_ns=S)
     assert better(exact, changed) == changed
 
 

@@ -16,7 +16,7 @@ from exchange.node.cluster.link_certificates import (
     expiry_alarm,
     identity_end_s,
 )
-from exchange.rpc.access.certificate_expiry import EXPIRY_ALARM_S
+from exchange.rpc.access.tls.certificate_expiry import EXPIRY_ALARM_S
 from replication.links.identity import LinkIdentity, WiresOf
 from tests.clock import Clock
 from tests.replication.link_desk import TRANSPORTS, Node, Pki, settings_of

@@ -9,12 +9,12 @@ from unittest import mock
 import pytest
 
 from exchange.node.cluster import operator_actions
-from exchange.node.cluster.operator_actions import ClusterSteering, dr_of_peer
-from replication.protocol.remote_copy import Lag
+from exchange.node.cluster.operator_actions import OperatorActions, dr_of_peer
+from replication.protocol.disaster_recovery import ReplicationLag
 from replication.protocol.replica_status import PeerStatus
 from replication.register import RegisterValue
 
-BEHIND = Lag(entries=5, size=700, ns=1_000_000)
+BEHIND = ReplicationLag(entries=5, size=700, ns=1_000_000)
 
 
 @pytest.mark.parametrize(
@@ -26,7 +26,9 @@ BEHIND = Lag(entries=5, size=700, ns=1_000_000)
     ],
     ids=["primary", "standby", "not connected"],
 )
-def test_the_loss_is_told_or_who_knows_it(linked: bool, lag: Lag | None, told: str) -> None:
+def test_the_loss_is_told_or_who_knows_it(
+    linked: bool, lag: ReplicationLag | None, told: str
+) -> None:
     peer = PeerStatus("dr", "dr", linked, "", 90, 89, lag, 40_000_000, in_sync=False)
 
     assert dr_of_peer(peer, "127.0.0.1:4", 95, 1).loss_bound == told
@@ -43,7 +45,7 @@ async def test_a_switch_is_answered_with_the_register_after_it() -> None:
     replicator.status = lambda: SimpleNamespace(register=looks.pop(0) if looks[1:] else looks[0])
     nodes = SimpleNamespace(data_names=("n1", "n2"), api_of=lambda name: name)
     with mock.patch.object(operator_actions, "cluster_of", return_value=nodes):
-        desk = ClusterSteering(mock.Mock(node_name="n1"), replicator, mock.Mock(), mock.Mock())
+        desk = OperatorActions(mock.Mock(node_name="n1"), replicator, mock.Mock(), mock.Mock())
     told = await desk.transfer("n2", "drill", validate_only=False)
 
     assert (told.primary, told.epoch) == ("n2", 4)

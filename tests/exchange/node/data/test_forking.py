@@ -18,7 +18,7 @@ from exchange.model.store.histories import (
     next_base,
 )
 from exchange.model.wire.codec import encode_command, encode_entry
-from exchange.node.data.forking import Forking
+from exchange.node.data.forking import ForkDecision
 
 FORKS = [Fork(10, 0, 0, 1001, 0, 0, 1001), Fork(1005, 0, 0, 9001, 0, 0, 9001)]
 
@@ -45,13 +45,13 @@ def test_a_position_names_its_history():
 @pytest.mark.parametrize(
     ("forking", "epoch", "rules", "kinds"),
     [
-        (Forking(), 8, 10, [EpochStarted]),
-        (Forking(lambda: 1007), 8, 10, [EpochStarted]),
-        (Forking(), 1008, 10, [StartHistory, EpochStarted]),
-        (Forking(lambda: 1007), 1008, 10, [StartHistory, EpochStarted, Halt]),
-        (Forking(lambda: 7), 1008, 10, [StartHistory, EpochStarted]),
-        (Forking(lambda: 1007), 1008, 9, [EpochStarted, Halt]),
-        (Forking(given_up=2), 8, 10, [StartHistory, EpochStarted]),
+        (ForkDecision(), 8, 10, [EpochStarted]),
+        (ForkDecision(lambda: 1007), 8, 10, [EpochStarted]),
+        (ForkDecision(), 1008, 10, [StartHistory, EpochStarted]),
+        (ForkDecision(lambda: 1007), 1008, 10, [StartHistory, EpochStarted, Halt]),
+        (ForkDecision(lambda: 7), 1008, 10, [StartHistory, EpochStarted]),
+        (ForkDecision(lambda: 1007), 1008, 9, [EpochStarted, Halt]),
+        (ForkDecision(given_up=2), 8, 10, [StartHistory, EpochStarted]),
     ],
 )
 def test_only_a_recovery_forks(forking, epoch, rules, kinds):
@@ -61,7 +61,7 @@ def test_only_a_recovery_forks(forking, epoch, rules, kinds):
 
 def test_a_generation_is_given_up_once():
     done = [Fork(10, 0, 0, 1001, 0, 0, 1001, given_up=2)]
-    assert len(Forking(given_up=2).first_commands(EpochStarted(8, "n1"), 7, 10, done)) == 1
+    assert len(ForkDecision(given_up=2).first_commands(EpochStarted(8, "n1"), 7, 10, done)) == 1
 
 
 def test_a_fork_in_the_middle_of_an_entry_is_ignored():

@@ -12,7 +12,7 @@ from exchange.model.versions.engine_version import ENGINE_VERSION
 from exchange.node.backup.create import create_backup
 from exchange.node.backup.restore import earliest_index
 from exchange.node.data.open_data import ENGINE_VERSION_KEY, open_data
-from exchange.node.data.rules_migration import Upgrade, upgrade
+from exchange.node.data.rules_migration import MigrationResult, upgrade
 from storage.data_directory import DataDirectory
 from storage.errors import ForeignDataError
 from storage.format import payload_digest
@@ -53,8 +53,8 @@ async def test_the_market_goes_on_where_it_was(tmp_path: Path) -> None:
 
     with DataDirectory.open(tmp_path / "data", create=False) as data:
         last = data.journal.last_index
-        assert upgrade(data) == Upgrade(FORMER.decode(), last)
-        assert upgrade(data) == Upgrade(str(ENGINE_VERSION), 0)
+        assert upgrade(data) == MigrationResult(FORMER.decode(), last)
+        assert upgrade(data) == MigrationResult(str(ENGINE_VERSION), 0)
         assert data.events.first_seq == 1
     report = verify(tmp_path / "data")
     assert report.ok, report.faults
@@ -88,8 +88,8 @@ async def test_a_snapshot_of_the_former_format_is_taken_over(
                 cut.setattr(cut_off_at, _end)
                 with pytest.raises(KeyboardInterrupt):
                     upgrade(data)
-        assert upgrade(data) == Upgrade("5", 0 if cut_off_at else 205)
-        assert upgrade(data) == Upgrade(str(ENGINE_VERSION), 0)
+        assert upgrade(data) == MigrationResult("5", 0 if cut_off_at else 205)
+        assert upgrade(data) == MigrationResult(str(ENGINE_VERSION), 0)
     async with running(config(tmp_path)) as node:
         positions = await node.core.query(lambda engine: engine.positions(1))
         assert [view.qty for view in positions] == [1155, 275, 90, 800, 60]

@@ -10,16 +10,16 @@ from chaos.sim.memory_stores import MemoryEventStore
 from exchange.engine.build import build_engine
 from exchange.engine.capture import SnapshotBytes
 from exchange.engine.port import Engine, digest_of
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.model.batches.batch import Outcome
 from exchange.model.command import Command, CreateInstrument, CreateMember, OpenSession
 from exchange.model.wire.codec import encode_command
 from exchange.node.market.alarms import Alarms
-from exchange.node.market.core import Identity, MarketCore, Parts
+from exchange.node.market.core import MarketComponents, MarketCore, NodeIdentity
 from exchange.node.market.snapshot_pace import SnapshotPace
 from exchange.rpc.ports import NodeStatus, SnapshotResult
 from exchange.sequencer.clock import SystemClock
-from exchange.sequencer.sequencer import Bounds
+from exchange.sequencer.sequencer import QueueLimits
 from replication.local_log import LocalLog
 from storage.event_layout import EventBatchRecord
 from storage.memory import MemoryJournal
@@ -32,7 +32,7 @@ class Rig:
     def __init__(
         self,
         *,
-        bounds: Bounds | None = None,
+        bounds: QueueLimits | None = None,
         every: int = 1_000_000,
         journal: MemoryJournal | None = None,
         events: MemoryEventStore | None = None,
@@ -44,20 +44,20 @@ class Rig:
         self.events = events or MemoryEventStore()
         self.faults: list[BaseException] = []
         self.snapshots: list[tuple[int, int, bytes]] = []
-        self._bounds = bounds or Bounds()
+        self._bounds = bounds or QueueLimits()
         self.pace = SnapshotPace(every)
         self._leads = leads
         self._engine = engine or build_engine("reference")
         self._store = store or self._keep
 
     async def __aenter__(self) -> Self:
-        history: History[Any] = History(self.events, EventBatchRecord, self.faults.append)
+        history: EventIndex[Any] = EventIndex(self.events, EventBatchRecord, self.faults.append)
         log = LocalLog(self.journal, epoch=3, node_name="n1")
         if not self._leads:
             log.stop()
         self.core = MarketCore(
-            Identity("c1", "n1"),
-            Parts(self._engine, log, SystemClock(), history, self._bounds, Alarms()),
+            NodeIdentity("c1", "n1"),
+            MarketComponents(self._engine, log, SystemClock(), history, self._bounds, Alarms()),
             store_snapshot=self._store,
             on_fault=self.faults.append,
             describe=_describe,

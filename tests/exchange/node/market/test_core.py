@@ -16,7 +16,7 @@ from exchange.engine.build import build_engine
 from exchange.engine.capture import SnapshotBytes
 from exchange.engine.reference.engine import ReferenceEngine
 from exchange.errors import ClientFault, NotLeader, NotServing, Overloaded
-from exchange.feeds.index import history
+from exchange.feeds.index import event_index
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.model.command import (
@@ -31,7 +31,7 @@ from exchange.model.event import Accepted, AdminAccepted, PhaseChanged, Trade
 from exchange.model.wire.codec import encode_command
 from exchange.node.market.snapshot_pace import SMALL_BYTES
 from exchange.rpc.ports import SnapshotResult
-from exchange.sequencer.sequencer import Bounds
+from exchange.sequencer.sequencer import QueueLimits
 from storage.errors import DiskFaultError
 from storage.event_layout import EventBatchRecord
 from storage.memory import MemoryJournal
@@ -122,7 +122,7 @@ async def test_bounds_are_told_and_nothing_was_admitted() -> None:
             assert entries[0][0] == 1 or gate.wait(10)  # the first is the leadership's own
             super().append(entries, committed=committed)
 
-    bounds = Bounds(entry_commands=2, pending_commands=2)
+    bounds = QueueLimits(entry_commands=2, pending_commands=2)
     async with Rig(bounds=bounds, journal=SlowJournal()) as rig:
         three = [CreateMember(f"m{n}", f"r{n}", "op") for n in range(3)]
         with pytest.raises(ClientFault):
@@ -147,7 +147,7 @@ async def test_a_halt_is_taken_while_events_wait_for_a_slow_disk(
             assert gate.wait(TIMEOUT_S)
             super().append(batches)
 
-    monkeypatch.setattr(history, "BACKLOG_BYTES_MAX", 0)
+    monkeypatch.setattr(event_index, "BACKLOG_BYTES_MAX", 0)
     async with Rig(events=SlowStore()) as rig:
         await rig.send(CreateMember("m1", "r1", "op"), CreateInstrument(ABC, "r2", "op"))
         await rig.core.query(lambda _: None)

@@ -11,17 +11,17 @@ from exchange.feeds.market.public_market import ORDER_FLOW
 from exchange.feeds.members import risk_notices
 from exchange.feeds.refdata.directory import DIRECTORY_KINDS
 from exchange.node.market import core, session_ends
-from exchange.node.market.deferred_feeds import LateFold
-from exchange.sequencer.applier import Applied
+from exchange.node.market.deferred_feeds import DeferredFeeds
+from exchange.sequencer.applier import AppliedEntry
 
 
-def entry(number: int) -> Applied:
-    return cast("Applied", number)
+def entry(number: int) -> AppliedEntry:
+    return cast("AppliedEntry", number)
 
 
 async def test_entries_are_folded_in_order_in_the_next_pass() -> None:
     folded: list[object] = []
-    late = LateFold(folded.append, _never)
+    late = DeferredFeeds(folded.append, _never)
 
     for number in range(3):
         late.put(entry(number))
@@ -33,7 +33,7 @@ async def test_entries_are_folded_in_order_in_the_next_pass() -> None:
 
 async def test_whoever_looks_first_folds_and_nothing_is_folded_twice() -> None:
     folded: list[object] = []
-    late = LateFold(folded.append, _never)
+    late = DeferredFeeds(folded.append, _never)
 
     late.put(entry(1))
     late.settle()
@@ -46,7 +46,7 @@ async def test_whoever_looks_first_folds_and_nothing_is_folded_twice() -> None:
 
 async def test_what_was_told_before_an_entry_was_put_goes_first() -> None:
     order: list[str] = []
-    late = LateFold(lambda _: order.append("fold"), _never)
+    late = DeferredFeeds(lambda _: order.append("fold"), _never)
 
     asyncio.get_running_loop().call_soon(order.append, "answer")
     late.put(entry(1))
@@ -57,7 +57,7 @@ async def test_what_was_told_before_an_entry_was_put_goes_first() -> None:
 
 async def test_another_thread_folds_nothing() -> None:
     folded: list[object] = []
-    late = LateFold(folded.append, _never)
+    late = DeferredFeeds(folded.append, _never)
     late.put(entry(1))
 
     scrape = threading.Thread(target=late.settle)
@@ -73,11 +73,11 @@ async def test_a_feed_that_fails_stops_the_node_and_nothing_follows() -> None:
     faults: list[BaseException] = []
     seen: list[object] = []
 
-    def fail(applied: Applied) -> None:
+    def fail(applied: AppliedEntry) -> None:
         seen.append(applied)
         raise LookupError("a feed")
 
-    late = LateFold(fail, faults.append)
+    late = DeferredFeeds(fail, faults.append)
     late.put(entry(1))
     late.put(entry(2))
     late.settle()

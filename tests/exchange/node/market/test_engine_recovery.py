@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from exchange.engine.port import REFERENCE
-from exchange.feeds.index.history import History
+from exchange.feeds.index.event_index import EventIndex
 from exchange.model.batches.batch import EventBatch
 from exchange.node.market import engine_recovery
 from storage.data_directory import DataDirectory
@@ -25,7 +25,7 @@ def test_a_start_holds_few_events_in_memory_however_large_the_entries_are(
         market.send(*(buy(1, f"{number}-{each}", 1, 1000) for each in range(9)))
     held: list[int] = []
 
-    class Watched(History[Any]):
+    class Watched(EventIndex[Any]):
         def replayed(self, batches: list[EventBatch]) -> None:
             held.append(sum(len(batch.raw) for batch in batches))
             super().replayed(batches)

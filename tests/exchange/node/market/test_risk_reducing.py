@@ -17,14 +17,14 @@ from exchange.model.store.namespaces import KEYS
 from exchange.model.versions.rules_version import RULES_10
 from exchange.node.market import host
 from exchange.node.market.active_rules import ActiveRules
+from exchange.rpc.access.accounts.kyc_status import find_account
 from exchange.rpc.access.identities import Credential
-from exchange.rpc.access.kyc_status import find_account
 from storage.data_directory import DataDirectory
 from tests.binance_rig import ETH, futures_venue
 from tests.customer_rig import PASSWORD, enrolled
 from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.funding.rig import call, funded
-from tests.ouch_rig import Ouch, ouch_endpoint
+from tests.ouch_rig import OuchClient, ouch_endpoint
 from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
 from tests.waiting import eventually
@@ -253,5 +253,5 @@ async def test_parent_orders_can_be_paused_and_canceled(tmp_path, fill):
 async def test_a_first_ouch_login_is_accepted(tmp_path, fill):
     async with venue(tmp_path, node={"ouch": OuchConfig("127.0.0.1:0")}) as v:
         await fill(v)
-        with closing(await Ouch.connect(await ouch_endpoint(v.admin), "bob")) as bob:
+        with closing(await OuchClient.connect(await ouch_endpoint(v.admin), "bob")) as bob:
             assert not bob.rejected

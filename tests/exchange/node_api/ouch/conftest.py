@@ -10,7 +10,7 @@ import pytest
 
 from exchange.config.node_config import OuchConfig
 from exchange.model.venue.editions import NEWEST_EDITION
-from tests.ouch_rig import Ouch, ouch_endpoint
+from tests.ouch_rig import OuchClient, ouch_endpoint
 from tests.service_rig import venue
 
 
@@ -31,7 +31,7 @@ async def start(tmp_path, monkeypatch, loop_clock):
 
         async def connect(*credentials, **options):
             """A client that has read the Start of Day, if its session begins with one."""
-            client = await Ouch.connect(await ouch_endpoint(v.admin), *credentials, **options)
+            client = await OuchClient.connect(await ouch_endpoint(v.admin), *credentials, **options)
             v.cleanup.callback(client.close)
             if has_day_events and credentials and not client.rejected and client.sequence == 1:
                 assert await client.next() == ("S", "S")

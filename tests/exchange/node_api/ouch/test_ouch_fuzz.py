@@ -9,9 +9,9 @@ import pytest
 
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.wire.codec import decode_command, decode_command_record
-from exchange.node_api.ouch.reports import Reports
-from exchange.node_api.ouch.requests import Requests
-from exchange.protocols.ouch import Port
+from exchange.node_api.ouch.reports import OuchReportEncoder
+from exchange.node_api.ouch.requests import OuchRequestDecoder
+from exchange.protocols.ouch import OuchPort
 from exchange.protocols.soupbintcp import SoupError
 from exchange.sim import Market
 from tests.ouch_rig import cancel, decode, enter, modify, replace
@@ -44,9 +44,13 @@ def test_native_and_python_agree(count):
     for name in "ab":
         market.deposit(name, 1)
     directory.load(market.engine)
-    ports = [Port(market.member_id(name), "ouch:user:") for name in "ab"]
-    writers = [[Reports(port, directory, native=x) for x in (True, False)] for port in ports]
-    readers = [Requests(one.port, 0, directory, one.renamed, native=True) for one, _ in writers]
+    ports = [OuchPort(market.member_id(name), "ouch:user:") for name in "ab"]
+    writers = [
+        [OuchReportEncoder(port, directory, native=x) for x in (True, False)] for port in ports
+    ]
+    readers = [
+        OuchRequestDecoder(one.port, 0, directory, one.renamed, native=True) for one, _ in writers
+    ]
     for number in range(count):
         data, reader = mutated(chance, number), chance.choice(readers)
         size, body, taken = reader.orders(data, 1)

@@ -258,7 +258,9 @@ async def test_entries_of_other_interfaces_move_the_checkpoint(start, monkeypatc
     def checkpoint():
         ((key, _),) = core.directory.records.items(stream.NAMESPACE, "")
         records = core.directory.records
-        return records.decoded_or(stream.NAMESPACE, key, stream.Session, None).checkpoints[-1]
+        return records.decoded_or(
+            stream.NAMESPACE, key, stream.OuchSessionRecord, None
+        ).checkpoints[-1]
 
     await eventually(lambda: checkpoint()[1] > before)
     again = await v.ouch("alice", sequence=3, session=alice.session)

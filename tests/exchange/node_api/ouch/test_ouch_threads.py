@@ -16,7 +16,7 @@ from types import SimpleNamespace
 import pytest
 from msgspec import structs
 
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from exchange.client import AsyncClient, Tls
 from exchange.config.cluster_config import ClusterTimings
 from exchange.config.node_config import LimitsConfig, OuchConfig, TlsConfig, load_config
@@ -25,7 +25,7 @@ from exchange.node_api.ouch import loan
 from exchange.sequencer import committer
 from storage.platform import monotonic_ns
 from tests.e2e import cluster_rig
-from tests.ouch_rig import Ouch, cancel, decode, enter, login, ouch_endpoint, replace
+from tests.ouch_rig import OuchClient, cancel, decode, enter, login, ouch_endpoint, replace
 from tests.waiting import eventually
 
 # ruff: noqa: SLF001 - the seam between the two paths is not public
@@ -56,7 +56,7 @@ class Trader:
         self.session, self.received, self.rounds, self.stops = "", [], 0, False
 
     async def connect(self, sequence):
-        client = await Ouch.connect(self.endpoint, tls=self.tls)
+        client = await OuchClient.connect(self.endpoint, tls=self.tls)
         client.send(login(self.name, "", sequence, self.session))
         kind, payload = await client.packet()
         if kind != b"A":

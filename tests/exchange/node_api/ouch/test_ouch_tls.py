@@ -9,13 +9,13 @@ from contextlib import closing
 
 import pytest
 
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from cli.security import pki
 from exchange.client import AsyncClient, Tls
 from exchange.config.node_config import NodeConfig, OuchConfig, TlsConfig
 from exchange.native.loop import why_unavailable
 from tests.node_rig import running
-from tests.ouch_rig import Ouch, enter, frame, ouch_endpoint
+from tests.ouch_rig import OuchClient, enter, frame, ouch_endpoint
 from tests.waiting import eventually
 
 
@@ -31,7 +31,9 @@ class Port:
 
     async def log_in(self, tls):
         key = self.key
-        return await Ouch.connect(self.endpoint, key.ouch_username, key.ouch_password, tls=tls)
+        return await OuchClient.connect(
+            self.endpoint, key.ouch_username, key.ouch_password, tls=tls
+        )
 
     async def trader(self):
         """A session with an open order. On the native path it is lent."""
@@ -65,7 +67,7 @@ async def test_a_login_needs_tls_1_3_and_a_certificate_of_the_present_authority(
     for flawed in (None, port.context(None), port.context(other), old):
         with pytest.raises((OSError, EOFError)):
             await port.log_in(flawed)
-    assert (await Ouch.connect(port.endpoint, "bob", tls=good)).rejected == "A"
+    assert (await OuchClient.connect(port.endpoint, "bob", tls=good)).rejected == "A"
 
     shutil.copyfile(other / "ca.pem", port.keys / "ca.pem")
     with pytest.raises((OSError, EOFError)):

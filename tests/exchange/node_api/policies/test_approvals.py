@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cli.commands.access.approval import KINDS
-from cli.local.demo_derivatives import mid_month
+from cli.local.demo.derivatives import mid_month
 from exchange.feeds.refdata.directory import Directory
 from exchange.node_api.policies.approval_sentences import sentence
 from exchange.rpc.catalogue import all_rpcs, request_for

@@ -220,7 +220,7 @@ async def test_the_end_of_a_session_waits_until_the_log_takes_it(
     await stream.write(pb.OrderSessionRequest(commands=_orders(0, 3)))
     await _results(stream, 3)
     with monkeypatch.context() as busy:
-        busy.setattr("exchange.node.market.gates.Gates.admit", refuse)
+        busy.setattr("exchange.node.market.gates.AdmissionGates.admit", refuse)
         stream.cancel()
         await eventually(lambda: refusals > 150)
     await eventually(lambda: venue.core.statistics.open_orders == 0)

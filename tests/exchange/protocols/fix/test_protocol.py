@@ -10,16 +10,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from exchange.protocols.fix import codec
-from exchange.protocols.fix.codec import FIX44, FIXT11, Decoder, fields, frame, to_wire
+from exchange.protocols.fix.codec import FIX44, FIXT11, FixDecoder, fields, frame, to_wire
 from exchange.protocols.fix.journal import MemoryJournal
-from exchange.protocols.fix.session import RESEND_CHUNK, Session, SessionId, State
+from exchange.protocols.fix.session import RESEND_CHUNK, FixSession, FixSessionState, SessionId
 from tests.strategies import CHARACTERS
 
 NOW = 1_800_000_000
 
 
 def decode(data):
-    decoder = Decoder()
+    decoder = FixDecoder()
     decoder.feed(data)
     return list(iter(decoder.next_message, None))
 
@@ -34,7 +34,7 @@ def receive(session, *message):
 
 
 def logged_on():
-    session = Session(SessionId(FIX44, "S", "C"), MemoryJournal(), lambda: NOW)
+    session = FixSession(SessionId(FIX44, "S", "C"), MemoryJournal(), lambda: NOW)
     receive(session, 1, "A", "98=0|108=30")
     session.data_to_send()
     return session
@@ -49,7 +49,7 @@ def test_text_stays_one_field(text, repeats):
 
 
 def test_a_data_field_may_hold_delimiters_and_arrive_byte_by_byte():
-    decoder, found = Decoder(), []
+    decoder, found = FixDecoder(), []
     for byte in to_wire("junk" + frame(FIX44, content(1, "A", "95=9|96=a|10=000||554=x"))) * 2:
         decoder.feed(bytes([byte]))
         found += iter(decoder.next_message, None)
@@ -91,7 +91,7 @@ def test_two_sessions_deliver_once_in_order_over_lossy_connections(seed):
     journals, sent, got = [MemoryJournal(), MemoryJournal()], [0, 0], [[], []]
     for loss in (0.3, 0.3, 0.3, 0):
         ends = [
-            Session(SessionId(FIXT11, *names), journal, lambda: now)  # noqa: B023 - a moving clock
+            FixSession(SessionId(FIXT11, *names), journal, lambda: now)  # noqa: B023 - a moving clock
             for names, journal in zip(("CS", "SC"), journals, strict=True)
         ]
         ends[0].logon((789, journals[0].next_in if seed % 2 else None), heartbeat_s=1)
@@ -128,7 +128,7 @@ def test_mutated_input_never_raises_and_all_output_is_well_formed(rounds):
             text = text[:at] + chance.choice(PIECES) + text[at + chance.randrange(3) :]
         return text
 
-    session, decoder = logged_on(), Decoder()
+    session, decoder = logged_on(), FixDecoder()
     for _ in range(rounds):
         seq = session.journal.next_in + chance.choice((0, 0, 0, 0, 1, -1))
         text = frame(FIX44, mutate(content(seq, *chance.choice(SEEDS)), chance.randrange(3)))
@@ -137,8 +137,8 @@ def test_mutated_input_never_raises_and_all_output_is_well_formed(rounds):
             for message in iter(decoder.next_message, None):
                 session.receive(message)
         except (codec.GarbledError, codec.TooLargeError):
-            decoder = Decoder()
+            decoder = FixDecoder()
         seen.update(message[35] for message in decode(session.data_to_send()))
-        if session.state is not State.ACTIVE:
+        if session.state is not FixSessionState.ACTIVE:
             session = logged_on()
     assert set(seen) == set("02345A")

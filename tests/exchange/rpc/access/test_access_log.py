@@ -5,13 +5,13 @@ from __future__ import annotations
 from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.model.wire.codec import encode_batch
 from exchange.rpc.access import access_log
-from exchange.rpc.access.access_log import AccessLog, Origin, with_origins
+from exchange.rpc.access.access_log import AccessLog, RequestOrigin, with_origins
 from exchange.rpc.access.principal import Principal
 
 
 def filled(entries):
     log = AccessLog()
-    origins = [Origin(log, Principal(member=name), "", "OUCH") for name in "abc"]
+    origins = [RequestOrigin(log, Principal(member=name), "", "OUCH") for name in "abc"]
     for index in range(1, entries + 1):
         outcome = Outcome(EventBatch(encode_batch(index, 5, 1, [])), 10, 6)
         with_origins(lambda _: None, origins, (1, 2, 3))(outcome)

@@ -25,7 +25,7 @@ from exchange.rpc.access.auth import (
     read_token_file,
 )
 from exchange.rpc.access.principal import NOBODY, Principal
-from exchange.rpc.access.served_certificates import read_pem
+from exchange.rpc.access.tls.served_certificates import read_pem
 from tests.clock import Clock
 from tests.exchange.node_api.venue import M1, M2, OPERATOR, Venue, limit, refused
 

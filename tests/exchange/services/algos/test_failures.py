@@ -10,7 +10,7 @@ import pytest
 import tomli_w
 
 from chaos.rig.cluster import Cluster
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from cli.local.ports import free_port
 from exchange.client import AsyncClient
 from exchange.tcp_relay import TcpRelay, read_chunks

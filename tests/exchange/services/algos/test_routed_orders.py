@@ -21,7 +21,7 @@ from exchange.services.algos.execution.costs import analyse
 from exchange.services.algos.execution.parent import Parent
 from exchange.services.algos.execution.simulation import Simulation
 from exchange.services.algos.execution.terms import parse_terms
-from exchange.services.algos.venues.holds import Hold
+from exchange.services.algos.venues.holds import AwayOrderHold
 from exchange.sim import Market
 from tests.exchange.services.algos.rig import Algos, position
 from tests.exchange.services.algos.test_failures import ChildTrap
@@ -164,13 +164,13 @@ async def test_a_child_stays_if_its_stop_order_goes_before_the_funds_are_held(
     tmp_path, monkeypatch
 ):
     async with routing(tmp_path, kind="MARGIN") as (_, away, alice):
-        owe = Hold._owe  # noqa: SLF001 - the moment cannot be hit from outside
+        owe = AwayOrderHold._owe  # noqa: SLF001 - the moment cannot be hit from outside
 
         async def late(hold, *terms):
             await alice.client.mass_cancel()
             return await owe(hold, *terms)
 
-        monkeypatch.setattr(Hold, "_owe", late)
+        monkeypatch.setattr(AwayOrderHold, "_owe", late)
         await alice.until(await alice.submit("route", 30, limit="100"), state="canceled")
         assert await funds(alice.client) == ("3000.3", 0)
         assert await position(away.client("mm2")) == 0

@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from exchange.api.v1.dark_service_pb2 import DarkRules
 from exchange.client import kill_target
 from exchange.client.messages import AccountLimits
-from exchange.services.algos.execution.parent import Child
-from exchange.services.algos.venues.markets import Markets
+from exchange.services.algos.execution.parent import ChildOrder
+from exchange.services.algos.venues.markets import RoutedMarkets
 from tests.cli.conftest import Exctl
 from tests.exchange.services.algos.rig import Algos, position
 from tests.exchange.services.fix.dialogues import parent_orders, play
@@ -201,7 +201,7 @@ async def test_a_venue_with_other_terms_is_left_out(tmp_path, protocol, settings
         await away.client("bob").submit_order("ABC", "sell", 30, "100")
         ctx = home.context("algos")
         abc = ctx.directory.instrument_by_symbol("ABC")
-        markets = await Markets.open(ctx)
+        markets = await RoutedMarkets.open(ctx)
         for key, (name, ours) in enumerate((("currency", "EUR"), ("contract_multiplier", 10))):
             view = await markets.view(replace(abc, instrument_id=key, **{name: ours}))
             assert ("east" in [one.venue for one in view.books]) == bool(settings)
@@ -214,10 +214,10 @@ async def test_resolving_finds_a_fill_or_shuts_out_a_late_child(tmp_path, protoc
         await away.client("bob").submit_order("ABC", "sell", 30, "100")
         ctx = home.context("algos")
         east, abc = (
-            (await Markets.open(ctx)).away["east"][1],
+            (await RoutedMarkets.open(ctx)).away["east"][1],
             ctx.directory.instrument_by_symbol("ABC"),
         )
-        arrived, late = (Child(x, "east", 1, 10, 10**11, time.time_ns()) for x in "ab")
+        arrived, late = (ChildOrder(x, "east", 1, 10, 10**11, time.time_ns()) for x in "ab")
         sent = await east.send(abc, arrived)
         assert await east.resolve(abc, arrived) == sent == (10, 10**12, 0, True, "")
         assert await east.resolve(abc, late) is None

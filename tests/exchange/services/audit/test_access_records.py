@@ -8,10 +8,10 @@ import pytest
 
 from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.rpc.access import access_log
-from exchange.rpc.access.access_log import ROW, Origin, packed_events, record_rows, unpacked
+from exchange.rpc.access.access_log import ROW, RequestOrigin, packed_events, record_rows, unpacked
 from exchange.rpc.access.principal import Principal
 from exchange.services.audit import access_records
-from exchange.services.audit.access_records import Outline, records_of
+from exchange.services.audit.access_records import AccessSummary, records_of
 from exchange.services.runtime.access.access_events import read_access_events
 from tests.exchange.rpc.access.test_access_log import filled
 
@@ -19,7 +19,9 @@ from tests.exchange.rpc.access.test_access_log import filled
 def mixed():
     log = filled(2)
     for names in ("ab", "éc"):  # a session's id is used again
-        origins = {7 + n: Origin(log, Principal(member=names[n]), "::1", "FIX") for n in (0, 1)}
+        origins = {
+            7 + n: RequestOrigin(log, Principal(member=names[n]), "::1", "FIX") for n in (0, 1)
+        }
         rows = (ROW.pack(2**40 + n, 2**62, 128, 7 + n % 2, n, 1) for n in range(3))
         record_rows(b"".join(rows), origins.get)
     widest = {"ts_ns": -1, "arrival_ts_ns": -1, "log_index": 2**64 - 1, "command_count": 2**32 - 1}
@@ -40,7 +42,7 @@ def test_both_forms_give_the_same_records(monkeypatch, fold, kept):
             for page in (log.read_packed(after, limit), packed_events(events)):
                 assert list(unpacked(page)) == events
                 assert records_of([own, page, own]) == records_of([own, *events, own])
-                assert vars(Outline([own, page])) == vars(Outline([own, *events]))
+                assert vars(AccessSummary([own, page])) == vars(AccessSummary([own, *events]))
 
 
 def test_a_row_without_its_origin_is_an_error():

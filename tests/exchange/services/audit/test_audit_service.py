@@ -13,8 +13,8 @@ from exchange.config.node_config import ClockConfig
 from exchange.node.process import clock_health
 from exchange.rpc.access import access_log
 from exchange.services.audit import recorder
-from exchange.services.audit.blocks import Block
-from exchange.services.audit.search import KINDS, Search
+from exchange.services.audit.blocks import AuditBlock
+from exchange.services.audit.search import KINDS, AuditSearch
 from exchange.services.runtime.access import access_events
 from tests.exchange.services.audit.rig import audit_records, exctl, trade
 from tests.service_rig import refusal, venue
@@ -79,7 +79,7 @@ async def test_restarts_and_paging_lose_and_repeat_nothing(v, monkeypatch):
     once = [r.seq for r in records if (r.kind, r.side) != ("trade", "SELL")]
     assert once == list(range(1, len(once) + 1))
     assert [r.trade_id for r in records if r.kind == "trade"] == [1, 1, 2, 2, 3, 3]
-    monkeypatch.setattr(Search.page, "__defaults__", (0,))
+    monkeypatch.setattr(AuditSearch.page, "__defaults__", (0,))
     for step in (1, -1):
         paged = await audit_records(v.admin, kinds=events, page_size=3, newest_first=step < 0)
         assert paged[::step][: len(records)] == records
@@ -166,7 +166,7 @@ async def test_changes_to_the_database_are_found(v):
     await exctl(v, *check)
 
     def forged(data):
-        block = Block.unpack(data)
+        block = AuditBlock.unpack(data)
         block.raw_batches = [raw.replace(b"TWAP7", b"TWAP8") for raw in block.raw_batches]
         return block.pack()
 

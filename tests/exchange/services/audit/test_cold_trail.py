@@ -9,7 +9,7 @@ import sqlalchemy as sa
 
 from exchange.services.audit import cold
 from exchange.services.audit.schema import BLOCKS
-from exchange.services.runtime.cold.objects import Objects
+from exchange.services.runtime.cold.objects import ColdObjects
 from tests.cold_rig import END_NS, bucket, mover_of
 from tests.exchange.services.audit.rig import audit_records, exctl, trade
 from tests.exchange.services.orders.test_order_history import quote
@@ -35,7 +35,9 @@ async def move_the_trail(v, segments_in_bucket):
         await quote(v.client("alice"), 150, prefix=f"q{number}-")
         await exctl(v, "audit", "head")
         await trade(v)
-        with mock.patch.object(Objects, "read", side_effect=AssertionError("a seal needs no S3")):
+        with mock.patch.object(
+            ColdObjects, "read", side_effect=AssertionError("a seal needs no S3")
+        ):
             await exctl(v, "audit", "seal")
         assert (await move(1))[-1]
         assert not (await move(END_NS))[0]

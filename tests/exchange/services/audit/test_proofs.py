@@ -14,7 +14,7 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.event import TradingDayChanged
 from exchange.model.wire.codec import encode_batch, encode_event
 from exchange.services.audit import merkle, proofs
-from exchange.services.audit.blocks import Block
+from exchange.services.audit.blocks import AuditBlock
 from exchange.services.audit.heads import NotAuthentic
 from exchange.services.audit.keyring import Keyring
 from exchange.services.audit.schema import BLOCKS
@@ -45,7 +45,7 @@ def stored(keyring, sizes):
     with engine.begin() as db:
         writer = TrailWriter(db, keyring)
         for size in sizes:
-            block = Block.of([EventBatch(batch(range(size)))], [], Directory())
+            block = AuditBlock.of([EventBatch(batch(range(size)))], [], Directory())
             writer.append(db, block, "2026-01-01")
             leaves += block.leaves()
     return engine, leaves
@@ -71,14 +71,14 @@ def test_proofs_hold_across_blocks_and_stored_nodes(keyring):
 def test_a_forgery_fails_even_with_all_hashes_recomputed(keyring, numbers):
     trail = TrailReader(stored(keyring, [3])[0])
     head = trail.head()
-    block = Block.unpack(*trail.checked_blocks(head))
+    block = AuditBlock.unpack(*trail.checked_blocks(head))
 
     def verify(head, block):
-        lines = proofs.Segment(head, keyring.public, []).lines([block.pack()])
+        lines = proofs.SegmentHeader(head, keyring.public, []).lines([block.pack()])
         return proofs.verify(io.BytesIO(b"".join(lines)), keyring.public)
 
     assert verify(head, block).head.size == 3
-    forged = Block(block.seed, [batch(numbers)], [], [])
+    forged = AuditBlock(block.seed, [batch(numbers)], [], [])
     with pytest.raises(NotAuthentic, match="signed"):
         verify(head, forged)
     with pytest.raises(NotAuthentic, match="signature is wrong"):
@@ -87,7 +87,7 @@ def test_a_forgery_fails_even_with_all_hashes_recomputed(keyring, numbers):
 
 def test_only_endorsed_keys_in_office_count(keyring, tmp_path):
     first, stolen, foreign = keyring.public, Keyring(keyring.path), Keyring(tmp_path / "other")
-    tree = merkle.Frontier(8, [bytes(32)])
+    tree = merkle.MerkleFrontier(8, [bytes(32)])
     for _retry in range(2):
         keyring.rotate(4, "request")
     assert len(keyring.public) == 2

@@ -12,7 +12,7 @@ from contextlib import AsyncExitStack
 import sqlalchemy as sa
 
 from cli.local.cluster_files import lay_out
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from exchange.client import AsyncClient, OutcomeUnknownError, UnavailableError
 from exchange.rpc.catalogue import request_for
 from exchange.services.clearing.books import tables

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.services.clearing.books import cold
-from exchange.services.clearing.books.history import History
+from exchange.services.clearing.books.history import ClearingHistory
 from exchange.services.runtime.cold import lists
 from tests.cold_rig import END_NS, bucket, local_rows, mover_of
 from tests.exchange.services.clearing.fortnight import fortnight
@@ -52,7 +52,7 @@ async def test_moved_trades_are_listed_busted_and_corrected(tmp_path, monkeypatc
             abc = desk.venue.context("clearing").directory.instrument_by_symbol("ABC").instrument_id
 
             def read(db):
-                past = History(db)
+                past = ClearingHistory(db)
                 return (
                     [(px // 10**9, qty) for px, qty in past.last_trades(abc, 0, 4, 9)],
                     [past.last_price(abc, 0, 4, at=px * 10**9) // 10**9 for px in (101, 102, 103)],

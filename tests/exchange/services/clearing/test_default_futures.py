@@ -12,7 +12,7 @@ import sqlalchemy as sa
 
 from exchange.model.units import DAY_NS
 from exchange.services.clearing.bookkeeper import Bookkeeper
-from exchange.services.clearing.sender import Sender
+from exchange.services.clearing.sender import EngineCommandSender
 from exchange.services.runtime.state.rebuild_request import rebuild_service
 from tests.exchange.services.clearing.accounting.test_accounting import bad_debt_on
 from tests.exchange.services.clearing.defaults.test_defaults import (
@@ -139,13 +139,13 @@ async def test_a_hand_over_in_many_commands_agrees_with_the_engine_after_each(de
     await fund(desk.admin, "bob", "200", "P0", "second")
     await desk.trade("bob alice 10 P0 103", "second")
     await desk.cash("mm1", "500")
-    transfer, breaks = Sender.transfer, []
+    transfer, breaks = EngineCommandSender.transfer, []
 
     async def after_comparison(self, **terms):
         breaks.append(list((await desk.call("VerifyClearing")).breaks))
         await transfer(self, **terms)
 
-    with mock.patch.object(Sender, "transfer", after_comparison):
+    with mock.patch.object(EngineCommandSender, "transfer", after_comparison):
         await desk.do("DeclareDefault", **BOB)
     assert breaks == [[]] * 5
     assert lines(await on_shards(desk, "mm1"), "cash in_perpetuals") == ["500 404"]

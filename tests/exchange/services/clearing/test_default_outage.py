@@ -13,10 +13,10 @@ from exchange.client import kill_target
 from exchange.client.errors import Fault, UnavailableError
 from exchange.model.reject import RejectReason as R
 from exchange.model.store.namespaces import CLEARING_DUE, CLEARING_REQUESTS, DEFAULTERS
-from exchange.services.clearing.agent import Agent
+from exchange.services.clearing.agent import ClearingAgent
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.fields import refused
-from exchange.services.clearing.sender import Sender
+from exchange.services.clearing.sender import EngineCommandSender
 from exchange.services.clearing.succession import fence
 from tests.exchange.services.clearing.defaults.test_defaults import (
     AT_70,
@@ -45,7 +45,7 @@ UNREACHED = UnavailableError(Fault("UNAVAILABLE", "NOT_REACHED", "interrupted"))
 @asynccontextmanager
 async def outage_after_declaring(desk, **terms):
     """Clearing accepts a default, and stops before it has sent any command for it."""
-    with mock.patch.object(Agent, "_send", side_effect=UNREACHED):
+    with mock.patch.object(ClearingAgent, "_send", side_effect=UNREACHED):
         await desk.call("DeclareDefault", **terms)
         await desk.venue.stop("clearing")
     yield
@@ -273,7 +273,7 @@ async def test_a_default_is_refused_while_a_shard_is_down(tmp_path):
 async def test_a_default_is_refused_while_an_expiry_is_queued(desk, monkeypatch):
     monkeypatch.setattr("exchange.services.clearing.bookkeeper.ROUND_WAIT_S", 0.01)
     await desk.add("F", "future", "50", expiry_time=january(9, 16))
-    with mock.patch.object(Agent, "_send", side_effect=UNREACHED):
+    with mock.patch.object(ClearingAgent, "_send", side_effect=UNREACHED):
         await at(desk, 9, 17)
         await desk.refused("not stopped, as the engine has yet to apply", "DeclareDefault", **BOB)
     await assert_untouched(desk)
@@ -288,7 +288,7 @@ async def test_a_successor_cannot_default_before_it_has_the_customers(desk, monk
     await exposed(desk)
     await account(desk, "ann", "50", independent=True)
     second = {"member": "mm1", "successor": "alice", "prices": ["S=70"]}
-    send, is_held_up = vars(Agent)["_send"], asyncio.Event()
+    send, is_held_up = vars(ClearingAgent)["_send"], asyncio.Event()
 
     async def until_then(self, key, effect):
         if effect.action == waiting:
@@ -296,7 +296,7 @@ async def test_a_successor_cannot_default_before_it_has_the_customers(desk, monk
             raise UNREACHED
         return await send(self, key, effect)
 
-    with mock.patch.object(Agent, "_send", until_then):
+    with mock.patch.object(ClearingAgent, "_send", until_then):
         await desk.call("DeclareDefault", **AT_70)
         await is_held_up.wait()
         await desk.refused("not stopped, as the engine has yet to", "DeclareDefault", **second)
@@ -349,14 +349,14 @@ async def test_a_transfer_that_crosses_a_settlement_pays_the_variation_once(anyw
     await desk.cash("bob", "500")
     await desk.trade("bob alice 100 F 50")
     await settle_at(desk, 50)
-    transfer, prices = Sender.transfer, [58]
+    transfer, prices = EngineCommandSender.transfer, [58]
 
     async def after_settlement(self, **terms):
         if prices:
             await settle_at(desk, prices.pop())
         await transfer(self, **terms)
 
-    with mock.patch.object(Sender, "transfer", after_settlement):
+    with mock.patch.object(EngineCommandSender, "transfer", after_settlement):
         await desk.do("DeclareDefault", prices=["F=48"], **BOB)
     await desk.admin.close_session()
     assert await holds(desk, "mm1") == {"F": 100, "USD": 1000}

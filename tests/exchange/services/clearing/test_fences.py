@@ -16,7 +16,7 @@ from exchange.model.reject import RejectReason as R
 from exchange.model.store.namespaces import EX_DATES
 from exchange.rpc.catalogue import request_for
 from exchange.services.clearing.bookkeeper import Bookkeeper
-from exchange.services.clearing.sender import Sender
+from exchange.services.clearing.sender import EngineCommandSender
 from tests.exchange.services.clearing.assets.test_overtaken import call_in_the_money
 from tests.exchange.services.clearing.rig import january, set_clock
 from tests.exchange.services.clearing.test_outage import restart
@@ -57,7 +57,7 @@ async def refuse_until(desk, action, day):
         status = await desk.call("GetClearingStatus")
         return status.refused_commands and not status.queued_commands
 
-    with mock.patch.object(Sender, action, side_effect=ValueError("out of range")):
+    with mock.patch.object(EngineCommandSender, action, side_effect=ValueError("out of range")):
         await at(desk, day)
         await eventually(is_stuck)
 
@@ -170,7 +170,9 @@ async def test_an_expiry_takes_its_price_after_an_action_that_has_waited(desk):
     await desk.configure(instruments={"C": {"cash_settled": True}})
     await desk.trade("alice bob 1 C 3")
     dividend = {"symbol": "ABC", "kind": "cash_dividend", "amount": "4", "ex_date": "2040-01-18"}
-    with mock.patch.object(Sender, "hold_ex_date", side_effect=ValueError("out of range")):
+    with mock.patch.object(
+        EngineCommandSender, "hold_ex_date", side_effect=ValueError("out of range")
+    ):
         await desk.call("AnnounceCorporateAction", action=dividend)
         await refuse_until(desk, "hold_ex_date", 20)
     await desk.do("RetryClearingCommands")
@@ -216,7 +218,7 @@ async def test_no_account_waits_for_the_indices_of_a_merger(desk):
 
 async def test_the_hold_for_an_action_of_today_does_not_date_from_midnight(desk):
     action = {"symbol": "ABC", "kind": "split", "ex_date": "today", "ratio": "2:1"}
-    with mock.patch.object(Sender, "split", side_effect=ValueError("out of range")):
+    with mock.patch.object(EngineCommandSender, "split", side_effect=ValueError("out of range")):
         await desk.call("AnnounceCorporateAction", action=action)
         await refuse_until(desk, "split", 9)
     (hold,) = await desk.admin.list_records(EX_DATES)
@@ -418,7 +420,9 @@ async def test_a_commission_is_debited_and_released_in_one_command(desk):
     await client_account(desk, "2000", bp=50)
     await order(desk, "mm1", "sell 10 ABC 100")
     await order(desk, "alice", "buy 10 ABC 100", account="client")
-    with mock.patch.object(Sender, "release_commissions", side_effect=ValueError("unused")):
+    with mock.patch.object(
+        EngineCommandSender, "release_commissions", side_effect=ValueError("unused")
+    ):
         await desk.go(10)
     assert await owed(desk) == []
     assert await holds(desk, "alice", "client") == {"USD": 995, "ABC": 10}

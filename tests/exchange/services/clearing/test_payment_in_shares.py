@@ -31,7 +31,7 @@ pytestmark = pytest.mark.usefixtures("without_fences")
 
 @asynccontextmanager
 async def stopped_before_payment(desk):
-    with mock.patch.object(sender.Sender, "transfer", autospec=True) as transfer:
+    with mock.patch.object(sender.EngineCommandSender, "transfer", autospec=True) as transfer:
 
         async def hang(*_, **__):
             await asyncio.Event().wait()
@@ -49,7 +49,7 @@ async def stopped_before_payment(desk):
 @asynccontextmanager
 async def stepped_payment(desk, qty="1"):
     """Clearing runs, but waits before each transfer. Yields a function that lets one through."""
-    real, permits, waiting = sender.Sender.transfer, asyncio.Semaphore(0), []
+    real, permits, waiting = sender.EngineCommandSender.transfer, asyncio.Semaphore(0), []
 
     async def transfer(self, **arguments):
         waiting.append(self)
@@ -61,7 +61,7 @@ async def stepped_payment(desk, qty="1"):
         permits.release()
         await eventually(lambda: waiting)
 
-    with mock.patch.object(sender.Sender, "transfer", transfer):
+    with mock.patch.object(sender.EngineCommandSender, "transfer", transfer):
         call = asyncio.create_task(exercise(desk, "alice", "C", qty))
         await eventually(lambda: waiting)
         call.cancel()

@@ -12,8 +12,8 @@ from exchange.client import ClientError
 from exchange.client.messages import AccountLimits, MarginTerms, Mark, RunawayLimits
 from exchange.model.reject import RejectReason
 from exchange.services.clearing.books.tables import NOTICES
-from exchange.services.clearing.notices import Couriers
-from exchange.services.clearing.sender import Sender
+from exchange.services.clearing.notices import NoticeQueues
+from exchange.services.clearing.sender import EngineCommandSender
 from tests.exchange.services.clearing.rig import january, lines, open_desk
 from tests.exchange.services.clearing.test_recovery import lose_database
 from tests.service_rig import refusal
@@ -201,7 +201,7 @@ async def test_an_upgrade_declares_what_is_already_owed(old_desk):
 
 
 async def test_members_are_told_of_forced_orders_and_runaway_limits(tmp_path, monkeypatch):
-    monkeypatch.setattr(Couriers, "start", lambda *_: None)  # the notices stay in their queue
+    monkeypatch.setattr(NoticeQueues, "start", lambda *_: None)  # the notices stay in their queue
     config = {
         "smtp": {"host": "127.0.0.1", "security": "none", "sender": "ccp@venue.test"},
         "notify": [{"member": "alice", "email": "ops@alice.test"}],
@@ -292,7 +292,7 @@ async def test_a_holder_cannot_spend_what_pays_for_the_writers_shares(desk):
     async def hang(**_):
         await asyncio.Event().wait()
 
-    with mock.patch.object(Sender, "transfer", side_effect=hang) as transfer:
+    with mock.patch.object(EngineCommandSender, "transfer", side_effect=hang) as transfer:
         call = asyncio.create_task(exercise(desk, "alice", "C"))
         await eventually(lambda: transfer.called)
         call.cancel()

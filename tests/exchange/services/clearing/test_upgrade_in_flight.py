@@ -10,7 +10,7 @@ from unittest import mock
 
 import pytest
 
-from exchange.services.clearing.sender import Sender
+from exchange.services.clearing.sender import EngineCommandSender
 from tests.exchange.services.clearing.assets.test_overtaken import call_in_the_money
 from tests.exchange.services.clearing.test_fences import at, order, waits_for
 from tests.exchange.services.clearing.test_outage import restart
@@ -112,7 +112,7 @@ async def test_an_upgrade_between_two_commands_of_an_event(desk, kind, command):
         return status.refused_commands and not status.queued_commands
 
     await begin(desk, kind)
-    with mock.patch.object(Sender, command, side_effect=ValueError("out of range")):
+    with mock.patch.object(EngineCommandSender, command, side_effect=ValueError("out of range")):
         await at(desk, 18 if kind else 20)
         await eventually(is_stuck)
         await desk.admin.upgrade_rules()

@@ -9,7 +9,7 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from cli.local.demo_setup import set_up
+from cli.local.demo.starter_market import set_up
 from cli.local.ports import free_port
 from exchange.api.v1.common_pb2 import Instrument
 from exchange.api.v1.margin_service_pb2 import Mark, SetMarksRequest

@@ -15,8 +15,8 @@ from exchange.services.consolidator.config import FeedConfig, IndexConfig
 from exchange.services.consolidator.efficiency import variance_ratio
 from exchange.services.consolidator.index import ANCHOR_S, weighted_median
 from exchange.services.consolidator.jumps import JumpGuard
-from exchange.services.consolidator.market import Market
-from exchange.services.consolidator.sources import TRADES_KEPT, Source, Tape
+from exchange.services.consolidator.market import ConsolidatedBook
+from exchange.services.consolidator.sources import TRADES_KEPT, ConsolidatedTape, SourceBook
 from exchange.services.runtime.definition import choose_services
 from exchange.services.runtime.outbound.outside_venue import OutsideVenue
 from exchange.services.runtime.settings import make_plan
@@ -24,12 +24,12 @@ from tests.exchange.services.consolidator.rig import settings
 
 
 def market_of(*books, weights=(1, 1, 1), **index):
-    tape = Tape()
+    tape = ConsolidatedTape()
     sources = [
-        Source(FeedConfig(name, "", ("ABC",), weight=weight, stale_s=600), "ABC", "ABC", tape)
+        SourceBook(FeedConfig(name, "", ("ABC",), weight=weight, stale_s=600), "ABC", "ABC", tape)
         for name, weight in zip("abc", weights, strict=True)
     ]
-    market = Market("ABC", sources, IndexConfig("ABC", **index), tape)
+    market = ConsolidatedBook("ABC", sources, IndexConfig("ABC", **index), tape)
     requote(market, *books)
     return market
 
@@ -223,8 +223,8 @@ def test_the_variance_ratio_is_one_for_a_walk_and_a_fifth_for_noise():
 
 
 def test_the_tape_knows_what_a_slow_reader_missed():
-    tape = Tape()
-    start, source = tape.seq, Source(FeedConfig("a", "", ("ABC",)), "ABC", "ABC", tape)
+    tape = ConsolidatedTape()
+    start, source = tape.seq, SourceBook(FeedConfig("a", "", ("ABC",)), "ABC", "ABC", tape)
     for number in range(TRADES_KEPT + 2):
         source.trade(f"\x1b{number}", Decimal(1), Decimal(1))
 

@@ -12,7 +12,7 @@ from contextlib import asynccontextmanager
 from exchange.protocols.fix.codec import FIX42, FIX44, frame, timestamp, to_wire
 from exchange.protocols.fix.initiator import connect
 from exchange.protocols.fix.journal import MemoryJournal
-from exchange.protocols.fix.session import Session, SessionId
+from exchange.protocols.fix.session import FixSession, SessionId
 from tests.waiting import TIMEOUT_S, eventually
 
 
@@ -60,7 +60,7 @@ class Trader(Counterparty):
 
     async def logon(self, *extra, tls=None, **options):
         identity = SessionId(self.version, self.name, "LOCKSTEP")
-        self.session = Session(identity, self.journal, time.time)
+        self.session = FixSession(identity, self.journal, time.time)
         self.session.on_message = self.inbox.put_nowait
         self.session.logon(*zip((553, 554), self.key, strict=False), *extra, **options)
         host, port = self.address.split(":")

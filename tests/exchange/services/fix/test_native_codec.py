@@ -13,7 +13,7 @@ from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import ExecutionReport
 from exchange.native.topics import FIX as NATIVE
 from exchange.protocols.fix import codec, validation
-from exchange.protocols.fix.codec import FIX44, FIXT11, SOH, Decoder, frame, to_wire
+from exchange.protocols.fix.codec import FIX44, FIXT11, SOH, FixDecoder, frame, to_wire
 from exchange.protocols.gateway_link.reports import PlainReport
 from exchange.services.fix.application import reports
 from exchange.services.fix.application.peer import Peer
@@ -65,7 +65,7 @@ def both(monkeypatch):
 
 
 def read(chunks, bytes_max):
-    decoder, found = Decoder(bytes_max), []
+    decoder, found = FixDecoder(bytes_max), []
     for chunk in chunks:
         decoder.feed(chunk)
         while True:

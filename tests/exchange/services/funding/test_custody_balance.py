@@ -7,7 +7,11 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
 
-from exchange.services.funding.custody import Balance, CustodyUnavailable, HttpCustodian
+from exchange.services.funding.custodian_clients import (
+    CustodianBalance,
+    CustodyUnavailable,
+    HttpCustodian,
+)
 from exchange.services.runtime.outbound.webhooks import Signer
 
 
@@ -25,8 +29,8 @@ async def balance(answer, status=200):
 
 async def test_a_balance_is_exact_and_costs_are_optional():
     answer = {"balance": "2.000000000000000001", "costs": "0.5"}
-    assert await balance(answer) == Balance(2 * 10**18 + 1, 5 * 10**17)
-    assert await balance({"balance": "-1"}) == Balance(-(10**18), 0)
+    assert await balance(answer) == CustodianBalance(2 * 10**18 + 1, 5 * 10**17)
+    assert await balance({"balance": "-1"}) == CustodianBalance(-(10**18), 0)
 
 
 @pytest.mark.parametrize("status", [400, 404, 501])

@@ -15,8 +15,8 @@ from aiohttp.test_utils import RawTestServer
 from exchange.errors import ClientFault, OperatorFault
 from exchange.model.store.namespaces import ASSETS
 from exchange.model.versions.rules_version import RULES_11, RULES_12
-from exchange.services.funding.addresses import check_address
-from exchange.services.funding.custody import CustodyUnavailable, HttpCustodian
+from exchange.services.funding.address_checksums import check_address
+from exchange.services.funding.custodian_clients import CustodyUnavailable, HttpCustodian
 from exchange.services.funding.payment import Payment
 from exchange.services.runtime.outbound.webhooks import Signer
 from tests.exchange.services.audit.rig import exctl

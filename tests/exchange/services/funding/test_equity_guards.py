@@ -8,7 +8,7 @@ import pytest
 
 from exchange.client import ClientError
 from exchange.client.messages import TransferLeg
-from exchange.services.funding.books import Books
+from exchange.services.funding.payment_books import PaymentBooks
 from exchange.services.funding.schema import PAYMENTS
 from tests import perpetual_rig as perp
 from tests.exchange.services.audit.rig import exctl
@@ -180,7 +180,7 @@ async def test_a_payout_that_is_not_in_the_ledger_yet_is_not_spared_again(tmp_pa
         first, second = [await d.withdraw("5", clerk, member="bob") for _ in range(2)]
         for decision in ("approve", "claim"):
             await d.review(first, decision)
-        monkeypatch.setattr(Books, "post_all", AsyncMock())  # as just after a crash
+        monkeypatch.setattr(PaymentBooks, "post_all", AsyncMock())  # as just after a crash
         paid = PAYMENTS.update().filter_by(id=first).values(state="completed", is_unposted=True)
         await d.v.context("funding").stores[0].execute(paid)
         with pytest.raises(ClientError, match="cannot spare"):

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from exchange.services.funding.fork_pause import ForkPause
+from exchange.services.funding.pause_after_restore import PauseAfterRestore
 from tests.exchange.node_api.test_unreadable_records import alarms_of
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import ANN, call, funded, incoming
@@ -144,7 +144,7 @@ async def test_nothing_is_sent_between_a_repair_and_its_pause(tmp_path, monkeypa
         wallet = d.wallet
         await d.report(incoming("a", "3"))
         await d.reaches(await d.withdraw_into_outage("2"), "sending")
-        monkeypatch.setattr(ForkPause, "enforce", AsyncMock())
+        monkeypatch.setattr(PauseAfterRestore, "enforce", AsyncMock())
         await d.admin.put_record("funding.mark", "forks/BTC", b"")
         await d.v.caught_up()
         before = wallet.calls

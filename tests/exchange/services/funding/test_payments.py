@@ -9,7 +9,7 @@ import shlex
 import pytest
 
 from exchange.client import ClientError
-from exchange.services.funding.books import Books
+from exchange.services.funding.payment_books import PaymentBooks
 from exchange.services.funding.schema import PAYMENTS
 from exchange.services.identity.schema import TRANSFERS
 from tests.customer_rig import enrolled
@@ -292,13 +292,13 @@ async def test_so_does_an_insurance_funds(d):
 
 
 async def test_a_deposit_is_listed_as_completed_only_once_the_account_has_it(d, monkeypatch):
-    listed, book = {}, vars(Books)["_book"]
+    listed, book = {}, vars(PaymentBooks)["_book"]
 
     async def look_first(books, payment):
         for state in ("pending", "completed"):
             listed[state] = len((await d.staff("ListDeposits", states=[state])).payments)
         await book(books, payment)
 
-    monkeypatch.setattr(Books, "_book", look_first)
+    monkeypatch.setattr(PaymentBooks, "_book", look_first)
     await d.report(incoming("a", "10"))
     assert listed == {"pending": 1, "completed": 0}

@@ -8,7 +8,7 @@ import pytest
 
 from exchange.client import ClientError
 from exchange.model.store.namespaces import SHORTFALLS
-from exchange.services.funding import solvency, stops
+from exchange.services.funding import payout_stops, solvency
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.reconciliation.test_reconciliation import alarms, stated, waits
 from tests.exchange.services.funding.rig import funded, incoming
@@ -49,13 +49,13 @@ async def test_a_booked_loss_beyond_equity_stops_payouts_until_a_release(tmp_pat
         await move(d, "custody:vault house:other 1")
         assert await refusal(d.review(keys[2], "claim")) == "FAILED_PRECONDITION"
 
-        accept = stops.release
+        accept = payout_stops.release
 
         async def accept_after_a_loss(*arguments):
             await move(d, "custody:vault house:other 100")
             return await accept(*arguments)
 
-        monkeypatch.setattr(stops, "release", accept_after_a_loss)
+        monkeypatch.setattr(payout_stops, "release", accept_after_a_loss)
         (stop,) = (await d.staff("ListPayoutStops")).stops
         with pytest.raises(ClientError, match="owes 40111"):
             await d.staff("ReleasePayouts", target="BTC", version=stop.version, up_to="40020")

@@ -7,10 +7,10 @@ import pytest
 from exchange.client import ClientError
 from exchange.errors import OperatorFault
 from exchange.services.funding.payment import Payment
-from exchange.services.funding.reconciliation.matching import match
+from exchange.services.funding.reconciliation.matching import match_transactions
+from exchange.services.funding.reconciliation.payment_lookup import BankTransaction
 from exchange.services.funding.reconciliation.statement_file import read_file
-from exchange.services.funding.reconciliation.transactions import Transaction
-from exchange.services.funding.reconciliation.verdict import Flight, judge
+from exchange.services.funding.reconciliation.verdict import InFlightPayment, judge_difference
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import funded
 from tests.service_rig import refusal
@@ -20,11 +20,11 @@ A, B = "W" + "a1" * 12, "W" + "b2" * 12
 
 def wire(number, amount, state="sending"):
     payment = Payment(f"W{number:024x}", "withdrawal", "m", "a", 1, "USD", amount, state=state)
-    return Transaction(number, -amount, payment=payment)
+    return BankTransaction(number, -amount, payment=payment)
 
 
 def flight(line):
-    return Flight(line.payment.id, line.amount)
+    return InFlightPayment(line.payment.id, line.amount)
 
 
 @pytest.mark.parametrize(("missing", "result"), [(0, "explained"), (234_567, "shortfall")])
@@ -32,8 +32,8 @@ def test_thirty_wires_in_flight_hide_no_loss(missing, result):
     wires = [wire(n, 10_000 + 7**n % 890_000) for n in range(30)]
     flights, paid = list(map(flight, wires)), wires[1::2]
     difference = sum(one.amount for one in paid) - missing
-    assert judge(difference, flights, is_live=False).result == "unclear"
-    verdict = match(paid, flights, []).verdict(difference)
+    assert judge_difference(difference, flights, is_live=False).result == "unclear"
+    verdict = match_transactions(paid, flights, []).verdict(difference)
     assert verdict == (result, flights[1::2], -missing)
 
 
@@ -46,24 +46,26 @@ SENT = wire(1, 100)
         ([SENT, SENT], -200, ("shortfall", -100, 1)),
         ([SENT, SENT._replace(amount=100)], 0, ("matched", 0, 0)),  # returned
         ([SENT, SENT._replace(amount=-15)], -100, ("explained", 0, 0)),  # its charge is booked
-        ([Transaction(1, -100)], -100, ("shortfall", -100, 1)),
-        ([Transaction(1, -15), Transaction(2, -15)], -15, ("shortfall", -15, 1)),
-        ([Transaction(1, 5000), Transaction(2, -5000)], 0, ("shortfall", -5000, 1)),
-        ([Transaction(1, 70), Transaction(2, -70)], 0, ("unclear", 0, 2)),
+        ([BankTransaction(1, -100)], -100, ("shortfall", -100, 1)),
+        ([BankTransaction(1, -15), BankTransaction(2, -15)], -15, ("shortfall", -15, 1)),
+        ([BankTransaction(1, 5000), BankTransaction(2, -5000)], 0, ("shortfall", -5000, 1)),
+        ([BankTransaction(1, 70), BankTransaction(2, -70)], 0, ("unclear", 0, 2)),
         ([wire(2, 30, "completed")], 0, ("matched", 0, 0)),
         ([wire(2, 30, "canceled")], -30, ("shortfall", -30, 1)),
     ],
 )
 def test_each_payment_or_entry_explains_one_transaction(lines, difference, expected):
-    found = match(lines, [flight(SENT), Flight("D1", 5000)], [Flight("charge", -15)])
+    found = match_transactions(
+        lines, [flight(SENT), InFlightPayment("D1", 5000)], [InFlightPayment("charge", -15)]
+    )
     verdict = found.verdict(difference)
     assert (verdict.result, verdict.unexplained, len(found.unmatched)) == expected
 
 
 def test_only_its_own_amount_shows_an_unclaimed_withdrawal_as_paid():
     line = wire(1, 100, "approved")
-    assert match([line], [], []).unclaimed == [line.payment]
-    assert not match([line._replace(amount=1)], [], []).unclaimed
+    assert match_transactions([line], [], []).unclaimed == [line.payment]
+    assert not match_transactions([line._replace(amount=1)], [], []).unclaimed
 
 
 def read(tmp_path, text, **options):

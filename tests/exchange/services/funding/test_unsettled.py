@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from exchange.client import ClientError
-from exchange.services.funding import accounts
+from exchange.services.funding import account_checks
 from tests.exchange.services.clearing.rig import open_desk
 from tests.exchange.services.clearing.test_outage import restart, stop_after
 from tests.exchange.services.funding.rig import call
@@ -22,7 +22,7 @@ async def withdraw(desk, amount):
 
 async def test_a_withdrawal_waits_for_clearing_and_is_told_if_that_is_down(tmp_path, monkeypatch):
     async with open_desk(tmp_path, "funding") as desk:
-        monkeypatch.setattr(accounts, "CLEARING_WAIT_S", 60)
+        monkeypatch.setattr(account_checks, "CLEARING_WAIT_S", 60)
         await call(desk.admin, "SetFundingAsset", terms={"asset": "USD", "deposit_address": "Bank"})
         await desk.cash("bob", "50")
         await desk.shares("bob", "ABC", 30)
@@ -36,7 +36,7 @@ async def test_a_withdrawal_waits_for_clearing_and_is_told_if_that_is_down(tmp_p
         assert await early == "review"
 
         await desk.venue.stop("clearing")
-        monkeypatch.setattr(accounts, "CLEARING_WAIT_S", 0)
+        monkeypatch.setattr(account_checks, "CLEARING_WAIT_S", 0)
         await desk.trade("alice bob 10 ABC 100")
         with pytest.raises(ClientError, match=r"clearing has yet to see .* new request_id") as told:
             await withdraw(desk, "1000")

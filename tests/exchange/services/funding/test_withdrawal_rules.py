@@ -6,12 +6,12 @@ import pytest
 
 from exchange.api.v1.risk_service_pb2 import AccountLimits
 from exchange.client import ClientError, RefusedError, UnavailableError
-from exchange.services.funding import customer_desk
+from exchange.services.funding import customer_requests
 from exchange.services.identity.schema import LOGINS
 from tests.customer_rig import enrolled
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import ANN, call, funded, incoming
-from tests.exchange.services.funding.test_removals import copy_store
+from tests.exchange.services.funding.test_removal_and_erasure import copy_store
 from tests.exchange.services.funding.test_store_rewinds import postings
 from tests.exchange.services.identity import public_rig
 from tests.service_rig import refusal
@@ -137,7 +137,7 @@ async def test_traders_sub_accounts_and_users_without_an_authenticator(tmp_path)
 
 async def test_an_accounts_requests_and_addresses_are_bounded(d, monkeypatch):
     for name, most in (("OPEN_MAX", 1), ("DAILY_MAX", 2), ("ADDRESSES_MAX", 3)):
-        monkeypatch.setattr(customer_desk, name, most)
+        monkeypatch.setattr(customer_requests, name, most)
     for _ in range(2):
         key = await d.withdraw("4")
         assert await refusal(d.withdraw("4")) == "FAILED_PRECONDITION"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import duckdb
 
-from exchange.services.history.sql import Selection, database
+from exchange.services.history.sql import ViewFilter, database
 
 
 def aggregated(trades, interval_ns):
@@ -20,5 +20,5 @@ def aggregated(trades, interval_ns):
 def stored_candles(files, interval_ns):
     """The candles of a history."""
     sql = "SELECT epoch_ns(ts), open, high, low, close, volume, trade_count FROM raw.candles"
-    with database(files, sql, Selection(interval_ns=interval_ns)) as db:
+    with database(files, sql, ViewFilter(interval_ns=interval_ns)) as db:
         return db.execute(sql).fetchall()

@@ -20,12 +20,12 @@ from exchange.model.money.risk_command import BustTrade, CorrectTrade
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.history import writer as writer_module
 from exchange.services.history.export import export
-from exchange.services.history.sql import Selection, database
+from exchange.services.history.sql import ViewFilter, database
 from exchange.services.history.writer import HistoryWriter
-from exchange.services.marketdata.products import Products, ProductState
+from exchange.services.marketdata.products import MarketProducts, ProductState
 from exchange.services.marketdata.tape import SCHEMA, Tape
 from exchange.services.runtime.folding.local_cache import LocalCache
-from exchange.services.runtime.history.archive import Archive, NotStored, read_table
+from exchange.services.runtime.history.archive import HistoryArchive, NotStored, read_table
 from exchange.services.runtime.history.event_planes import to_planes, to_planes_plain
 from exchange.services.runtime.history.files import LocalFiles
 from tests.exchange.feeds.random_market import random_batches
@@ -77,21 +77,23 @@ def test_images_are_rarer_where_their_accounts_cost_more(run, store, tmp_path, m
     monkeypatch.setattr(writer_module, "IMAGE_EVENTS", 300)
     monkeypatch.setattr(writer_module, "ACCOUNT_EVENTS", 300)
     monkeypatch.setattr(HistoryWriter, "flush", lambda _: None)
-    assert len(Archive(write(LocalFiles(tmp_path), run.events)).images) < len(Archive(store).images)
+    assert len(HistoryArchive(write(LocalFiles(tmp_path), run.events)).images) < len(
+        HistoryArchive(store).images
+    )
 
 
 @pytest.mark.parametrize("interval", [SECOND, 15 * SECOND, 5 * MINUTE, HOUR, DAY])
 async def test_stored_and_live_candles_are_amended(run, store, interval):
     expected, tape = aggregated(run.trades, interval), Tape(LocalCache("", SCHEMA).db)
     assert stored_candles(store, interval) == expected
-    Products(ProductState(), tape).fold(run.events)
+    MarketProducts(ProductState(), tape).fold(run.events)
     bars = tape.candles(1, interval, 0, TIMESTAMP_MAX_NS)
     assert [(*bar[:5], bar.volume, bar.trade_count) for bar in bars] == expected
 
 
 async def test_windows_are_exact_to_the_nanosecond_and_pruning_keeps_minutes(run):
     tape = Tape(LocalCache("", SCHEMA).db)
-    Products(ProductState(), tape).fold(run.events)
+    MarketProducts(ProductState(), tape).fold(run.events)
     for at, (_, ts_ns, _, _) in enumerate(run.trades):
         # The run ends with a two-for-one split.
         assert tape.since(1, ts_ns).volume == 2 * sum(one[3] for one in run.trades[at:])
@@ -101,7 +103,7 @@ async def test_windows_are_exact_to_the_nanosecond_and_pruning_keeps_minutes(run
 
 
 def test_events_and_past_books_come_back(run, store):
-    archive = Archive(store)
+    archive = HistoryArchive(store)
     assert to_planes(run.events) == list(to_planes_plain(run.events))
     assert len(archive.images) > 1
     assert [batch.raw for part in archive.after(0) for batch in part] == run.batches
@@ -139,7 +141,7 @@ def test_failing_writes_lose_and_repeat_nothing(run, store, tmp_path, restarts):
 
 
 def test_filters_adjustment_and_csv(run, store, tmp_path):
-    chosen = Selection(run.trades[10][1], run.trades[50][1], ["ABC", "o'x"])
+    chosen = ViewFilter(run.trades[10][1], run.trades[50][1], ["ABC", "o'x"])
     with database(store, "adjusted_trades orders", chosen) as db:
         assert db.sql("SELECT price, qty FROM trades").fetchall() == [
             (Decimal(price).scaleb(-9), qty) for _, _, price, qty in run.trades[10:50]
@@ -156,17 +158,17 @@ async def test_any_events_can_be_stored_and_folded_from_a_snapshot(tmp_path):
     for _ in range(100):
         next(batches)
     writer.skip_to(MarketImage.of(engine))
-    products = Products(ProductState.of(engine), Tape(LocalCache("", SCHEMA).db))
+    products = MarketProducts(ProductState.of(engine), Tape(LocalCache("", SCHEMA).db))
     writer.add(rest := list(batches))
     writer.flush()
     products.fold(rest)
     assert (
         HistoryWriter(files).market.books.depth(1) == products.books.depth(1) == engine.depth(1, 0)
     )
-    with database(files, "orders", Selection()) as db:
+    with database(files, "orders", ViewFilter()) as db:
         assert len(db.sql("FROM orders").fetchall()) > 100
     with pytest.raises(NotStored, match="events 1 to"):
-        next(Archive(files).after(0))
+        next(HistoryArchive(files).after(0))
 
 
 def test_a_damaged_file_is_named(run, tmp_path):

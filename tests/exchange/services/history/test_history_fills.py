@@ -17,9 +17,9 @@ from exchange.model.money.risk import FeeSchedule
 from exchange.model.money.risk_command import BustTrade, SetFeeSchedule
 from exchange.services.history.dbn import DbnOptions
 from exchange.services.history.export import export, export_definitions
-from exchange.services.history.sql import Selection, database
+from exchange.services.history.sql import ViewFilter, database
 from exchange.services.history.writer import HistoryWriter
-from exchange.services.runtime.history.archive import Archive
+from exchange.services.runtime.history.archive import HistoryArchive
 from exchange.services.runtime.history.files import LocalFiles
 from tests.recorder import ABC, START_NS, Recorder, buy, sell
 
@@ -49,7 +49,7 @@ def files(tmp_path_factory):
 
 def test_fills_have_their_fee_and_liquidity(files):
     sql = "SELECT fee, fee_currency, liquidity FROM orders WHERE trade_id > 0 ORDER BY seq, side"
-    with database(files, sql, Selection()) as db:
+    with database(files, sql, ViewFilter()) as db:
         assert db.sql(sql).fetchall() == [
             *((0, None, "taker"), (0, None, "maker")),
             *((Decimal("0.0012"), "USD", "taker"), (Decimal("-0.0008"), "USD", "maker")),
@@ -59,8 +59,10 @@ def test_fills_have_their_fee_and_liquidity(files):
 
 
 def quotes(files, path, start_ns=0, size_decimals=None):
-    with database(files, "quotes trades", Selection(start_ns)) as db:
-        export(db, "quotes", path, MINUTE, DbnOptions(size_decimals, Archive(files), start_ns))
+    with database(files, "quotes trades", ViewFilter(start_ns)) as db:
+        export(
+            db, "quotes", path, MINUTE, DbnOptions(size_decimals, HistoryArchive(files), start_ns)
+        )
     decoder = databento_dbn.DBNDecoder()
     decoder.write(path.read_bytes())
     return [
@@ -114,8 +116,8 @@ def test_definitions_have_the_terms_of_their_time(tmp_path, view, start, expecte
     writer = HistoryWriter(files)
     writer.add(list(map(EventBatch, run.batches)))
     writer.flush()
-    with database(files, view, Selection(start and START_NS + start)) as db:
-        export_definitions(db, view, tmp_path / "d.dbn", DbnOptions(None, Archive(files)))
+    with database(files, view, ViewFilter(start and START_NS + start)) as db:
+        export_definitions(db, view, tmp_path / "d.dbn", DbnOptions(None, HistoryArchive(files)))
     decoder = databento_dbn.DBNDecoder()
     decoder.write((tmp_path / "d.dbn").read_bytes())
     assert expected == [

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from exchange.errors import ClientFault
 from exchange.services.identity.config import OidcConfig
-from exchange.services.identity.sign_in.oidc import Provider
+from exchange.services.identity.sign_in.oidc import OidcClient
 
 
 async def test_optional_key_fields_and_scopes():
@@ -35,7 +35,7 @@ async def test_optional_key_fields_and_scopes():
 
     async with test_utils.RawTestServer(answer) as server:
         url = str(server.make_url(""))
-        provider = Provider(OidcConfig(url, "c", url, user_claim="email", scopes=("groups",)), "")
+        provider = OidcClient(OidcConfig(url, "c", url, user_claim="email", scopes=("groups",)), "")
         for algorithm in ("RS256", "RS512", "PS256"):
             assert await subject(algorithm, kid="any") == await subject(algorithm) == "s"
         assert await subject("ES256", curve) == "s"

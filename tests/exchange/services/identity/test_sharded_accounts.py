@@ -14,7 +14,7 @@ from exchange.api.v1.customer_service_pb2 import (
 )
 from exchange.api.v1.policy_service_pb2 import SetAccountPolicyRequest, SetKycStatusRequest
 from exchange.client.messages import Restriction
-from exchange.rpc.access.kyc_status import find_account
+from exchange.rpc.access.accounts.kyc_status import find_account
 from tests.customer_rig import enrolled
 from tests.shard_rig import sharded
 from tests.waiting import eventually

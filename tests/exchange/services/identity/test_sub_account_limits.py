@@ -20,7 +20,7 @@ from exchange.client.messages import AccountLimits, Restriction, RunawayLimits
 from exchange.model.reject import RejectReason
 from exchange.model.versions.rules_version import RULES_10
 from exchange.node.market.active_rules import ActiveRules
-from exchange.rpc.access.kyc_status import find_account
+from exchange.rpc.access.accounts.kyc_status import find_account
 from tests.customer_rig import enrolled
 from tests.service_rig import refusal, venue
 

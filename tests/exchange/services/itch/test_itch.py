@@ -10,11 +10,11 @@ import pytest
 from exchange.client import instrument
 from exchange.config.node_config import OuchConfig
 from exchange.protocols.itch import decode
-from exchange.protocols.moldudp64 import HEADER, Arbiter, Packet, join_messages
-from exchange.services.itch.fec import Fec
+from exchange.protocols.moldudp64 import HEADER, LineArbiter, MoldPacket, join_messages
+from exchange.services.itch.fec import ParityCodec
 from exchange.services.itch.receiver import FeedLost, Line, Receiver
-from exchange.services.itch.recovery import Sources
-from tests.ouch_rig import Ouch, enter, ouch_endpoint
+from exchange.services.itch.recovery import RecoveryLimiter
+from tests.ouch_rig import OuchClient, enter, ouch_endpoint
 from tests.service_rig import venue
 from tests.waiting import eventually
 
@@ -22,7 +22,7 @@ pytest.importorskip("exchange.native._auxiliary")
 
 
 def test_lines_with_different_packet_boundaries_are_merged():
-    arbiter = Arbiter(1)
+    arbiter = LineArbiter(1)
     arbiter.put(3, [b"c", b"d"])
     assert (arbiter.take(), arbiter.missing(9)) == ([], 2)
     arbiter.put(1, [b"a", b"b", b"c"])
@@ -31,12 +31,12 @@ def test_lines_with_different_packet_boundaries_are_merged():
     arbiter.put(6, [])
     assert (arbiter.take(), arbiter.missing(9)) == ([], 1)
     with pytest.raises(ValueError, match="cut off"):
-        Packet.decode(HEADER.pack(b"S", 1, 1) + b"\0\5abc")
+        MoldPacket.decode(HEADER.pack(b"S", 1, 1) + b"\0\5abc")
 
 
 @pytest.mark.parametrize(("count", "losses"), [(16, 4), (16, 1), (5, 2), (1, 1)])
 def test_parity_rebuilds_lost_packets(count, losses):
-    chance, fec = random.Random(count), Fec()
+    chance, fec = random.Random(count), ParityCodec()
     packets = [
         HEADER.pack(b"S", n + 1, 1) + join_messages([chance.randbytes(1320 - n)])
         for n in range(count)
@@ -44,11 +44,11 @@ def test_parity_rebuilds_lost_packets(count, losses):
     lost = sorted(chance.sample(packets, losses))
     for packet in set(packets) - set(lost):
         fec.note(packet)
-    assert [fec.recover(parity) for parity in Fec().parity(packets)][-1] == lost
+    assert [fec.recover(parity) for parity in ParityCodec().parity(packets)][-1] == lost
 
 
 def test_requests_are_limited_by_source_and_in_total():
-    sources = Sources(["127.0.0.0/24"], 2)
+    sources = RecoveryLimiter(["127.0.0.0/24"], 2)
     assert not sources.admit("127.0.1.1", 0)
     assert [sources.admit("127.0.0.1", now) for now in (0, 0, 0.9, 1)] == [True, True, False, True]
     assert sum(sources.admit(f"127.0.0.{n}", 2) for n in range(100)) == 16
@@ -100,7 +100,7 @@ async def test_a_default_listing_is_carried_and_what_is_missing_is_reported(tmp_
             await v.admin.create_instrument(listed)
         await v.admin.open_session("DEF")
         await bob.submit_order("DEF", "sell", 1, "999999")
-        alice = await Ouch.connect(await ouch_endpoint(v.admin), "alice")
+        alice = await OuchClient.connect(await ouch_endpoint(v.admin), "alice")
         v.cleanup.callback(alice.close)
         assert await alice.next() == ("S", "S")
         reference = (await alice.ask(enter("mine", shares=37, stock="DEF"))).reference

@@ -16,7 +16,7 @@ from exchange.model.notation.nasdaq_limits import FIELD_MAX, refusal
 from exchange.native.topics import SCAN
 from exchange.protocols.itch import decode
 from exchange.protocols.moldudp64 import split_messages
-from exchange.services.itch.config import Content
+from exchange.services.itch.config import SessionContent
 from tests.exchange.feeds.random_market import random_batches
 from tests.recorder import ABC, Recorder, buy, cancel, sell, with_terms
 from tests.recorder import replace as replace_order
@@ -36,7 +36,7 @@ class Sender:
     """Sends commands; checks that a feed restored just before says the same as the running one."""
 
     def __init__(self, kind=ItchFeed, stock=STOCK, **settings):
-        self.run, self.restore = Recorder(), lambda image: kind(image, Content(**settings))
+        self.run, self.restore = Recorder(), lambda image: kind(image, SessionContent(**settings))
         self.feed = self.restore(MarketImage())
         self.run.open_market(stock)
         self.feed.apply_all(list(map(EventBatch, self.run.batches)))
@@ -159,7 +159,7 @@ def test_a_receiver_holds_exactly_the_orders_that_fit_in_any_market(seed, monkey
 
     monkeypatch.setattr(SCAN, "itch", scaled)
     monkeypatch.setattr(FullFeed, "refusal", lambda _, one: "long" * (len(one.symbol) > 8))
-    content = Content(references="order_id")
+    content = SessionContent(references="order_id")
     feed, held, added = FullFeed(MarketImage(), content), {}, 0
     for batch in random_batches(build_engine("auto"), seed, 300):
         restored = FullFeed(feed.market.image(), content)

@@ -24,7 +24,7 @@ from exchange.model.batches.batch import EventBatch
 from exchange.model.money.risk import FeeSchedule
 from exchange.model.money.risk_command import BustTrade, CorrectTrade, SetFeeSchedule
 from exchange.services.kafka import service
-from exchange.services.kafka.checkpoint import Destination, starting_position
+from exchange.services.kafka.checkpoint import KafkaDestination, starting_position
 from exchange.services.kafka.records import TOPICS
 from exchange.services.runtime import Position
 from tests.exchange.services.audit.rig import exctl
@@ -173,9 +173,9 @@ async def test_where_a_copy_begins(own, prefix, latest, expected):
     records = Records()
     ctx = SimpleNamespace(name="kafka", records=records, put_record=put, has_checkpoint=True)
     ctx.load_checkpoint = lambda: (Position(8), b"")
-    await starting_position(ctx, Destination.of("a.", "k1:1,k2:1"), latest=False)
+    await starting_position(ctx, KafkaDestination.of("a.", "k1:1,k2:1"), latest=False)
     ctx.has_checkpoint, ctx.load_checkpoint = own is not None, lambda: (Position(own or 0), b"")
-    found = await starting_position(ctx, Destination.of(prefix, "K2:1, k3:1"), latest=latest)
+    found = await starting_position(ctx, KafkaDestination.of(prefix, "K2:1, k3:1"), latest=latest)
     assert found.seq == expected
 
 

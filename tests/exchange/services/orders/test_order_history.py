@@ -21,7 +21,7 @@ from exchange.model.orders.order_record import ORDER_STATE
 from exchange.model.orders.order_state import OrderState
 from exchange.services.orders import paging, retention
 from exchange.services.orders.config import Config
-from exchange.services.orders.records import Record, decode, done, encode
+from exchange.services.orders.records import StoredOrder, decode, done, encode
 from exchange.services.runtime.lookups import timestamp
 from exchange.services.runtime.peers import order_history
 from tests.exchange.services.web.binance.test_binance import padded, signed
@@ -303,7 +303,7 @@ async def test_orders_that_name_nothing_valid_are_listed(tmp_path):
 
 def test_the_document_of_an_order_keeps_its_layout():
     state = OrderState(7, 1, 2, 3, 4, 1, 2, 1, 2, 4, 0, 9, 5, 0, 100, 0, 500, "b")
-    record = Record(10, 11, 12, 13, 14, 15, True, state, "a", "why", "in", "out")
+    record = StoredOrder(10, 11, 12, 13, 14, 15, True, state, "a", "why", "in", "out")
     content = struct.pack("<4QIHB", 10, 11, 12, 13, 14, 15, 1) + ORDER_STATE.encode(state)
     content += b"\1a\3why\2in\3out"
     doc = struct.pack("<qH", 7, 10 + len(content)) + content

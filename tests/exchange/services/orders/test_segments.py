@@ -8,8 +8,8 @@ from collections import defaultdict
 import pytest
 import sqlalchemy as sa
 
-from exchange.services.orders import names, runs, segments
-from exchange.services.orders.paging import Window
+from exchange.services.orders import client_id_index, segments, time_index
+from exchange.services.orders.paging import PageWindow
 from exchange.services.orders.schema import MIGRATIONS, NAMES, RUNS, TABLES, insert
 from exchange.services.runtime.state.store import Store
 from tests.conformance.postgres import postgres
@@ -30,13 +30,13 @@ class Model:
     def rows(self, ts_ns):
         pick, listed, named = self.chance.choice, [], []
         for key in range(10 * ts_ns, 10 * ts_ns + pick((1, 5, 9))):
-            own = runs.List(pick((0, 7)), pick((1, 2)), pick((0, 3)))
+            own = time_index.IndexList(pick((0, 7)), pick((1, 2)), pick((0, 3)))
             self.lists[own].append((ts_ns, key, key))
             listed.append((own, (ts_ns, key, key)))
             name = pick("aB-é") + pick(("00", "01"))
-            named.append(names.Name(pick((0, 2**32 - 1)), name, key, key, 0, 1))
+            named.append(client_id_index.ClientIdEntry(pick((0, 2**32 - 1)), name, key, key, 0, 1))
         self.names += named
-        return runs.rows_of(listed), names.rows_of(named)
+        return time_index.rows_of(listed), client_id_index.rows_of(named)
 
     def as_version_1(self, db):
         for table, rows in zip((RUNS, NAMES), self.rows(0), strict=True):
@@ -45,13 +45,13 @@ class Model:
     def grow(self, db):
         for ts_ns in range(1, 70):
             self.compare(db, ts_ns)
-            for module, rows in zip((runs, names), self.rows(ts_ns), strict=True):
+            for module, rows in zip((time_index, client_id_index), self.rows(ts_ns), strict=True):
                 module.INDEX.add(db, rows)
             own = self.chance.choice([own for own, entries in self.lists.items() if entries])
-            runs.remove(db, [(own, self.take(self.lists[own]))])
+            time_index.remove(db, [(own, self.take(self.lists[own]))])
             gone = self.take(self.names)
-            names.remove(db, [(gone.member_id, gone.cl_ord_id, gone.key)])
-        return runs.INDEX.offsets(db)
+            client_id_index.remove(db, [(gone.member_id, gone.cl_ord_id, gone.key)])
+        return time_index.INDEX.offsets(db)
 
     def take(self, items):
         return items.pop(self.chance.randrange(len(items)))
@@ -59,12 +59,14 @@ class Model:
     def compare(self, db, now_ns):
         own, start = self.chance.choice(list(self.lists)), self.chance.randrange(now_ns)
         for low, step in (((start, 10 * start + 2), 1), ((0, 0), -1)):
-            found = runs.read(db, own, Window(low, (now_ns, 0), 0, step > 0))
+            found = time_index.read(db, own, PageWindow(low, (now_ns, 0), 0, step > 0))
             assert list(found) == [one for one in self.lists[own] if one >= low][::step]
         others = [x for x, entries in self.lists.items() if entries and x[:2] == own[:2]]
-        assert list(runs.of_all_shards(db, *own[:2])) == sorted(others)
+        assert list(time_index.of_all_shards(db, *own[:2])) == sorted(others)
         name = self.chance.choice(self.names)[:2]
-        assert sorted(names.find(db, *name)) == [one for one in self.names if one[:2] == name]
+        assert sorted(client_id_index.find(db, *name)) == [
+            one for one in self.names if one[:2] == name
+        ]
 
 
 async def grow_a_migrated_store(url):
@@ -76,7 +78,7 @@ async def grow_a_migrated_store(url):
         offsets = await store.write(model.grow)
     finally:
         await store.close()
-    assert offsets[-1] // runs.INDEX.stride > 27, "three levels were merged"
+    assert offsets[-1] // time_index.INDEX.stride > 27, "three levels were merged"
     assert len(offsets) < 12
 
 
@@ -97,16 +99,18 @@ async def test_through_the_service(tmp_path):
 
 @pytest.mark.parametrize("oldest_first", [True, False])
 def test_a_page_does_not_read_its_whole_list(oldest_first):
-    own, steps = runs.List(0, 1), []
+    own, steps = time_index.IndexList(0, 1), []
     with sa.create_engine("sqlite://", poolclass=sa.NullPool).begin() as db:
         TABLES.create_all(db)
         for first in range(0, 15_000, 3_000):
             times = range(first, first + 3_000)
-            runs.INDEX.add(db, [(*own, ns, 0, runs.ENTRY.pack(ns, 0, 0)) for ns in times])
+            time_index.INDEX.add(
+                db, [(*own, ns, 0, time_index.ENTRY.pack(ns, 0, 0)) for ns in times]
+            )
         db.connection.dbapi_connection.set_progress_handler(lambda: steps.append(1), 1)
 
-        assert list(runs.of_all_shards(db, 0, 1)) == [own]
-        entry = next(runs.read(db, own, Window((5_000, 0), (14_000, 0), 1, oldest_first)))
+        assert list(time_index.of_all_shards(db, 0, 1)) == [own]
+        entry = next(time_index.read(db, own, PageWindow((5_000, 0), (14_000, 0), 1, oldest_first)))
 
     assert entry[0] == (5_000 if oldest_first else 13_999)
     assert len(steps) < 1_000

@@ -14,7 +14,7 @@ from exchange.api.v1.shard_service_pb2 import SymbolPlacement
 from exchange.client.messages import Instrument
 from exchange.model.units import DAY_NS
 from exchange.services.clearing.books.tables import NOTICES
-from exchange.services.clearing.notices import Couriers
+from exchange.services.clearing.notices import NoticeQueues
 from tests.exchange.services.clearing.rig import january, open_desk
 from tests.exchange.services.perpetuals.rig import closed, fund, list_perpetual
 from tests.perpetual_rig import PERP, set_index
@@ -125,7 +125,7 @@ async def test_books_that_start_from_the_engines_balances(tmp_path):
 
 
 async def test_a_member_is_told_of_deleveraging(tmp_path, monkeypatch):
-    monkeypatch.setattr(Couriers, "start", lambda *_: None)  # the notices stay in their queue
+    monkeypatch.setattr(NoticeQueues, "start", lambda *_: None)  # the notices stay in their queue
     smtp = {"host": "127.0.0.1", "security": "none", "sender": "ccp@venue.test"}
     config = {"clearing": {"smtp": smtp, "notify": [{"member": "bob", "email": "ops@bob.test"}]}}
     async with open_desk(tmp_path, config=config) as desk:

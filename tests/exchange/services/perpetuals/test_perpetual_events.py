@@ -15,7 +15,7 @@ from exchange.model.store.record_store import PutRecord
 from exchange.model.units import CASH_SCALE, NS_PER_S
 from exchange.protocols.moldudp64 import split_messages
 from exchange.services.audit.records import event_records
-from exchange.services.history.sql import Selection, database
+from exchange.services.history.sql import ViewFilter, database
 from exchange.services.history.writer import HistoryWriter
 from exchange.services.itch.feed import ItchFeed
 from exchange.services.kafka.records import TOPICS
@@ -211,7 +211,7 @@ def test_history_has_the_funding_and_no_candle_of_a_deleveraging(market, tmp_pat
     writer = HistoryWriter(files := LocalFiles(tmp_path))
     writer.add(market.drain().batches)
     writer.flush()
-    with database(files, "funding candles trades", Selection()) as db:
+    with database(files, "funding candles trades", ViewFilter()) as db:
         rates = db.sql("SELECT symbol, rate, mark_price, open_interest FROM funding").fetchall()
         assert rates == [(PERP, Decimal("0.0001"), 100, 100)]
         assert db.sql("SELECT low FROM candles").fetchall() == [(100,)]

@@ -136,9 +136,9 @@ async def test_the_audit_trail_keeps_and_marks_what_was_lost(tmp_path):
 async def test_audit_check_fails_on_omitted_events(tmp_path, monkeypatch):
     async with venue(tmp_path, "audit") as v:
         await in_audit(v)
-        block_of = recorder.Block.of
+        block_of = recorder.AuditBlock.of
         with monkeypatch.context() as patch:
-            patch.setattr(recorder.Block, "of", lambda _, *rest: block_of([], *rest))
+            patch.setattr(recorder.AuditBlock, "of", lambda _, *rest: block_of([], *rest))
             await trades(v, 1, 1)
             await in_audit(v)
         await trades(v, 1, 2)

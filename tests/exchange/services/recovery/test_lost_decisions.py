@@ -14,7 +14,7 @@ from exchange.client.errors import ClientError, ignoring
 from exchange.errors import OperatorFault
 from exchange.model.store.namespaces import COMPARED, KEYS, REVOCATIONS
 from exchange.services.clearing.books.tables import NOTICES
-from exchange.services.clearing.notices import Couriers
+from exchange.services.clearing.notices import NoticeQueues
 from exchange.services.identity.schema import PROFILES
 from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.audit.rig import exctl
@@ -111,7 +111,7 @@ async def test_a_dividend_that_outlived_its_announcement_counts_as_paid(tmp_path
 
 
 async def test_a_rebuild_repeats_only_the_notices_that_were_not_delivered(tmp_path, monkeypatch):
-    monkeypatch.setattr(Couriers, "start", lambda *_: None)
+    monkeypatch.setattr(NoticeQueues, "start", lambda *_: None)
     smtp = {"host": "127.0.0.1", "sender": "clearing@example.com", "security": "none"}
     config = {"clearing": {"smtp": smtp, "notify": [{"member": "alice", "email": "a@example.com"}]}}
     async with open_desk(tmp_path, config=config) as desk:

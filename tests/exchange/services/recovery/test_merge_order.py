@@ -12,8 +12,8 @@ import pytest
 
 from exchange.client import AsyncClient
 from exchange.model.store.namespaces import CLEARING_ORDER
-from exchange.services.clearing.sender import Sender
-from exchange.services.runtime.hosting.runner import Runner
+from exchange.services.clearing.sender import EngineCommandSender
+from exchange.services.runtime.hosting.runner import ServiceRunner
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.clearing.rig import january, open_desk, set_clock
 from tests.exchange.services.clearing.test_recovery import lose_database
@@ -146,7 +146,7 @@ async def test_a_lost_database_is_not_rebuilt_without_a_shard(tmp_path):
         await v.stop("clearing")
         shutil.rmtree(tmp_path / "services/clearing")
         await set_s2(v, is_down=True)
-        v.host.runners["clearing"] = Runner("clearing", v.host.shared)
+        v.host.runners["clearing"] = ServiceRunner("clearing", v.host.shared)
         await asyncio.sleep(2)  # in which it must not book the home shard alone
         await set_s2(v, is_down=False)
         await v.rewound()
@@ -180,7 +180,7 @@ async def test_a_command_that_an_outage_put_off_to_another_date_is_recognised(
         await set_s2(v, is_down=False)
         await v.restart("clearing")
         await desk.idle()
-        monkeypatch.setattr(Sender, "adjust_option", again := AsyncMock())
+        monkeypatch.setattr(EngineCommandSender, "adjust_option", again := AsyncMock())
         await forget_order(desk)
         await exctl(v, "service", "rebuild", "clearing", "--yes")
         status = await desk.call("GetClearingStatus")

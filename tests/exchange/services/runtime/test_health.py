@@ -10,7 +10,7 @@ import time
 import aiohttp
 import pytest
 
-from cli.doctor import reach_checks
+from cli.doctor import reachability_checks
 from cli.local.ports import free_ports
 from exchange.files.disk_forecast import DiskForecast
 from exchange.model.store.namespaces import BACKUPS
@@ -64,7 +64,7 @@ async def test_without_a_backup_the_age_is_that_of_the_venue(tmp_path, monkeypat
 
 async def test_metrics_and_the_doctor_show_backups_disks_and_each_service(tmp_path, monkeypatch):
     monkeypatch.setattr(DiskForecast, "note", lambda self, *_: setattr(self, "days_left", 3))
-    monkeypatch.setattr(reach_checks, "CONNECT_S", 0.1)
+    monkeypatch.setattr(reachability_checks, "CONNECT_S", 0.1)
     node, services, nobody = (f"127.0.0.1:{port}" for port in free_ports(3))
     options = {"node": {"metrics_listen": node}, "config": {"metrics_listen": services}}
 

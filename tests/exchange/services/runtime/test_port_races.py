@@ -12,7 +12,7 @@ from exchange.errors import OperatorFault
 from exchange.services.runtime import Service
 from exchange.services.runtime.access.grpc_host import GrpcHost
 from exchange.services.runtime.access.listeners import LOOPBACK, bind
-from exchange.services.runtime.ipc.copies import Copies
+from exchange.services.runtime.ipc.copies import SharedListener
 from tests.service_rig import venue
 
 
@@ -59,10 +59,13 @@ def test_the_common_port_of_copies_is_never_free(take_if_free):
 
     alone = partial(bind, LOOPBACK, 0)
     with (
-        closing(Copies(2)) as copies,
+        closing(SharedListener(2)) as copies,
         copies.listen(alone, share_late) as first,
         copies.listen(alone, share_late) as second,
     ):
         assert first.getsockname() == second.getsockname()
-        with closing(Copies(2)) as other_venue, pytest.raises(OperatorFault, match="cannot listen"):
+        with (
+            closing(SharedListener(2)) as other_venue,
+            pytest.raises(OperatorFault, match="cannot listen"),
+        ):
             other_venue.listen(partial(bind, *first.getsockname()), share_late)

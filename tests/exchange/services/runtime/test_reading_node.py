@@ -7,7 +7,7 @@ from contextlib import aclosing
 
 from exchange.api.v1.runtime_service_pb2 import SubscribeEventsResponse
 from exchange.client.feeds.events import EventCursor
-from exchange.services.runtime.cluster.cluster_link import STANDBY, ClusterLink
+from exchange.services.runtime.cluster.connections import STANDBY, ClusterConnection
 
 
 class StandingNode:
@@ -22,7 +22,7 @@ class StandingNode:
 
 
 async def test_it_leaves_the_dr_node_when_a_data_node_is_back():
-    link = ClusterLink.__new__(ClusterLink)
+    link = ClusterConnection.__new__(ClusterConnection)
     link.nodes = data, _ = [StandingNode("", 9), StandingNode("dr", 5)]
 
     async with aclosing(link.pages(EventCursor(0, None, 0), STANDBY)) as pages:

@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from cli.local.demo_setup import equity
+from cli.local.demo.starter_market import equity
 from exchange.api.v1.risk_service_pb2 import AccountLimits, FeeSchedule, Restriction
 from exchange.client import (
     AsyncClient,
@@ -22,8 +22,8 @@ from exchange.client import (
 from exchange.config.node_config import OuchConfig
 from exchange.model.enums import ExecType, Phase
 from exchange.model.store.shards import shard_number
-from exchange.node_api.server import GatewayServer
-from tests.ouch_rig import Ouch, enter, ouch_endpoint
+from exchange.node_api.server import NodeApiServer
+from tests.ouch_rig import OuchClient, enter, ouch_endpoint
 from tests.service_rig import refusal
 from tests.shard_rig import sharded
 from tests.waiting import eventually
@@ -271,12 +271,12 @@ async def test_a_symbol_is_listed_once_and_only_an_empty_cluster_joins(tmp_path)
 async def test_ouch_names_the_right_shard(tmp_path):
     async with sharded(tmp_path, node={"ouch": OuchConfig("127.0.0.1:0")}) as rig:
         s2 = rig.shards["s2"]
-        here = await Ouch.connect(await ouch_endpoint(rig.admin), "alice")
+        here = await OuchClient.connect(await ouch_endpoint(rig.admin), "alice")
         assert await here.next() == ("S", "S")
         here.send(enter("a", stock="XYZ", price=25_0000))
         assert await here.packet() == (b"+", f"XYZ belongs to shard s2 at {s2.endpoint}".encode())
         assert (await here.next()).reason == "S"
-        there = await Ouch.connect(await ouch_endpoint(s2.admin), "alice")
+        there = await OuchClient.connect(await ouch_endpoint(s2.admin), "alice")
         assert await there.next() == ("S", "S")
         assert (
             shard_number((await there.ask(enter("a", stock="XYZ", price=25_0000))).reference) == 1
@@ -351,7 +351,7 @@ async def test_a_session_goes_on_without_a_shard_and_takes_it_back(tmp_path):
 async def test_a_book_stream_follows_a_move_and_statuses_come_from_all_shards(
     tmp_path, monkeypatch
 ):
-    monkeypatch.setitem(GatewayServer.__init__.__kwdefaults__, "heartbeat_s", 0.1)
+    monkeypatch.setitem(NodeApiServer.__init__.__kwdefaults__, "heartbeat_s", 0.1)
     async with sharded(tmp_path) as rig:
         alice = rig.client("alice")
         async with alice.watch_trading_status() as statuses, alice.watch_book("ABC") as books:
@@ -366,7 +366,7 @@ async def test_a_book_stream_follows_a_move_and_statuses_come_from_all_shards(
 
 
 async def test_trades_and_a_status_follow_a_move(tmp_path, monkeypatch):
-    monkeypatch.setitem(GatewayServer.__init__.__kwdefaults__, "heartbeat_s", 0.1)
+    monkeypatch.setitem(NodeApiServer.__init__.__kwdefaults__, "heartbeat_s", 0.1)
 
     async def trade(qty):
         await rig.client("bob").submit_order("ABC", "sell", qty, "100")

@@ -10,8 +10,8 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.files.documents import load
 from exchange.services.surveillance import training
 from exchange.services.surveillance.cases import alert_message
-from exchange.services.surveillance.detection.insider import Inquiry
-from exchange.services.surveillance.detection.outliers import Model
+from exchange.services.surveillance.detection.insider import InsiderInquiry
+from exchange.services.surveillance.detection.outliers import OutlierModel
 from exchange.services.surveillance.monitoring import monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from tests.exchange.services.surveillance.flows import (
@@ -116,7 +116,7 @@ def test_an_insider_is_followed_into_options_and_earlier_weeks(trades, found):
         for who, way in (("y", -qty), ("x", qty)):
             s.order(who, way, abs(qty), 0, symbol)
     batches, insiders = s.market.drain().batches, {s.market.account_id("x"): [(0, news_ns)]}
-    inquiry = Inquiry("ABC", news_ns, 1, "a bid", insiders, Thresholds())
+    inquiry = InsiderInquiry("ABC", news_ns, 1, "a bid", insiders, Thresholds())
     alerts = inquiry.alerts(inquiry.instruments(directory_of(batches)), [batches])
     assert [found in alert.explanation for alert in alerts] == [True] * bool(found)
 
@@ -127,7 +127,7 @@ def test_a_model_file_scores_as_scikit_learn_does_and_finds_what_it_never_saw(tm
     (file := tmp_path / "model.json").write_bytes(
         msgspec.json.encode(training.train(minutes, 0.001))
     )
-    model = load(file, Model)
+    model = load(file, OutlierModel)
     expected = -training.mixture_of(minutes).score_samples(minutes[:300])
     assert [*map(model.score, minutes[:300])] == pytest.approx(list(expected))
     no_rules = Thresholds(disabled=("wash_trade", "anomaly"))
@@ -137,6 +137,6 @@ def test_a_model_file_scores_as_scikit_learn_does_and_finds_what_it_never_saw(tm
     model.styles[0].variances[0] = 0.0
     file.write_bytes(msgspec.json.encode(model))
     with pytest.raises(OperatorFault, match="variances"):
-        load(file, Model)
+        load(file, OutlierModel)
     with pytest.raises(OperatorFault, match="has 10 active minutes"):
         training.train(minutes[:10], 0.001)

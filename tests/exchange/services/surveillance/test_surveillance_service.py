@@ -10,7 +10,7 @@ from aiohttp.test_utils import RawTestServer
 
 from exchange.api.v1 import surveillance_service_pb2 as pb
 from exchange.api.v1.surveillance_service_pb2_grpc import SurveillanceServiceStub
-from exchange.services.runtime.history.archive import Archive
+from exchange.services.runtime.history.archive import HistoryArchive
 from exchange.services.runtime.history.files import LocalFiles
 from exchange.services.surveillance.monitoring import memory
 from exchange.services.surveillance.monitoring.monitor import Monitor
@@ -34,7 +34,7 @@ async def test_each_pattern_is_found_alike_live_and_in_replays(tmp_path):
         (strict := tmp_path / "strict.toml").write_text("bait_size = 1000")
         assert "spoofing" not in await exctl(v, "surveillance", "backtest", "--thresholds", strict)
     monitor, ids = Monitor(Thresholds()), set()
-    for batches in Archive(LocalFiles(tmp_path / "services/history")).after(0):
+    for batches in HistoryArchive(LocalFiles(tmp_path / "services/history")).after(0):
         for batch in batches:
             ids |= {alert.id for alert in monitor.feed([batch])}
             monitor = Monitor(Thresholds(), monitor.save())

@@ -11,7 +11,7 @@ import pytest
 
 from exchange.services.runtime import Permission
 from exchange.services.web.decoding import Params
-from exchange.services.web.streaming.topic import Update
+from exchange.services.web.streaming.topic import TopicUpdate
 from exchange.services.web.websocket import CHANNELS, Channel
 from tests.web_rig import pick
 
@@ -117,7 +117,7 @@ async def test_a_slow_reader_is_conflated_or_closed_and_delays_nobody(alice, mon
     async def produce(*_):
         for seq in range(1, last + 2):
             await turns.acquire()
-            yield Update("x" * 50_000, seq)
+            yield TopicUpdate("x" * 50_000, seq)
 
     monkeypatch.setitem(CHANNELS, "bulk", Channel(produce, Params, Permission.PUBLIC, conflate))
     slow, fast = await alice.socket(), await alice.socket()

@@ -4,7 +4,7 @@
 #include "accounts/uncleared.hpp"
 #include "control/refdata.hpp"
 #include "risk/order_checks/pre_trade.hpp"
-#include "risk/account_value/supposing.hpp"
+#include "risk/account_value/assumed_trades.hpp"
 #include "accounts/withdrawable.hpp"
 
 namespace lockstep {

@@ -4,7 +4,7 @@
 #include "control/instrument_fields.hpp"
 #include "control/timers.hpp"
 #include "emitter.hpp"
-#include "risk/margin_requirements/requirements.hpp"
+#include "risk/margin_requirements/position_margin.hpp"
 
 namespace lockstep {
 

@@ -4,7 +4,7 @@
 #include "accounts/split.hpp"
 #include "control/price_bands.hpp"
 #include "risk/prices/price_guard.hpp"
-#include "book/followers.hpp"
+#include "book/band_followers.hpp"
 
 namespace lockstep {
 

@@ -6,7 +6,7 @@
 #include "accounts/uncleared.hpp"
 #include "control/instrument_changes.hpp"
 #include "control/record_store.hpp"
-#include "risk/order_checks/shortfall.hpp"
+#include "risk/order_checks/rejection_details.hpp"
 
 namespace lockstep {
 

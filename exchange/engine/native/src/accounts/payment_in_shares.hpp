@@ -1,7 +1,7 @@
 // R16.7: a covered writer that lacks the cash for a call's value sells shares to its holder.
 #pragma once
 
-#include "risk/order_checks/shortfall.hpp"
+#include "risk/order_checks/rejection_details.hpp"
 
 namespace lockstep {
 

@@ -8,7 +8,7 @@
 #include "accounts/commissions.hpp"
 #include "risk/account_limits/day_trades.hpp"
 #include "risk/kill_switches/runaway_counters.hpp"
-#include "risk/margin_calls/sweep.hpp"
+#include "risk/margin_calls/sweep_timer.hpp"
 #include "perpetuals/revisions.hpp"
 
 namespace lockstep {

@@ -9,7 +9,7 @@
 
 #include "auctions/auction.hpp"
 #include "book/matching.hpp"
-#include "book/followers.hpp"
+#include "book/band_followers.hpp"
 #include "risk/prices/price_guard.hpp"
 
 namespace lockstep {

@@ -1,7 +1,7 @@
 // R4.1, R4.2, R4.5: continuous matching.
 #pragma once
 
-#include "book/availability.hpp"
+#include "book/executable_qty.hpp"
 #include "control/bands.hpp"
 #include "control/breaker.hpp"
 #include "book/pro_rata.hpp"

@@ -6,9 +6,9 @@
 #include "control/admin.hpp"
 #include "control/instrument_changes.hpp"
 #include "retirement/retire.hpp"
-#include "risk/margin_calls/sweep.hpp"
+#include "risk/margin_calls/sweep_timer.hpp"
 #include "risk/prices/price_guard.hpp"
-#include "book/followers.hpp"
+#include "book/band_followers.hpp"
 
 namespace lockstep {
 

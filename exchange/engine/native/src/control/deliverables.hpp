@@ -1,7 +1,7 @@
 // R14.5: links options with the further shares that their records say they deliver.
 #pragma once
 
-#include "risk/margin_requirements/requirements.hpp"
+#include "risk/margin_requirements/position_margin.hpp"
 #include "state.hpp"
 
 namespace lockstep {

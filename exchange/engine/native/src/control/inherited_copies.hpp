@@ -5,9 +5,9 @@
 #pragma once
 
 #include "control/sub_accounts.hpp"
-#include "risk/account_limits/limits.hpp"
-#include "risk/account_limits/restrict.hpp"
-#include "risk/kill_switches/runaway.hpp"
+#include "risk/account_limits/limit_commands.hpp"
+#include "risk/account_limits/restricted_list.hpp"
+#include "risk/kill_switches/runaway_limits.hpp"
 
 namespace lockstep {
 

@@ -1,7 +1,7 @@
 // R7.6: limit up-limit down. No trade prints outside the bands; a limit state pauses trading.
 #pragma once
 
-#include "book/followers.hpp"
+#include "book/band_followers.hpp"
 #include "control/bands.hpp"
 
 namespace lockstep {

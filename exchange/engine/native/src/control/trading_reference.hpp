@@ -1,7 +1,7 @@
 // R7: an instrument's trading reference, the widths of its bands, and the collar of its calls.
 #pragma once
 
-#include "book/followers.hpp"
+#include "book/band_followers.hpp"
 #include "declarations.hpp"
 #include "risk/edition.hpp"
 

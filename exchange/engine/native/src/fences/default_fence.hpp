@@ -2,7 +2,7 @@
 #pragma once
 #include "fences/paused_pools.hpp"
 #include "perpetuals/review.hpp"
-#include "risk/margin_calls/sweep.hpp"
+#include "risk/margin_calls/sweep_timer.hpp"
 #include "state.hpp"
 
 namespace lockstep::fence {

@@ -3,7 +3,7 @@
 
 #include "fences/due_times.hpp"
 #include "orders/unfunded.hpp"
-#include "risk/margin_calls/sweep.hpp"
+#include "risk/margin_calls/sweep_timer.hpp"
 
 namespace lockstep::fence {
 

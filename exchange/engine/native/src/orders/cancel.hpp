@@ -4,7 +4,7 @@
 #include "orders/missed_cancels.hpp"
 #include "orders/retries.hpp"
 #include "orders/validation.hpp"
-#include "risk/order_checks/shortfall.hpp"
+#include "risk/order_checks/rejection_details.hpp"
 
 namespace lockstep {
 

@@ -1,7 +1,7 @@
 // R4.7, R6.2: whether an account can pay for a resting order at a further price.
 #pragma once
 
-#include "book/followers.hpp"
+#include "book/band_followers.hpp"
 #include "orders/stale_orders.hpp"
 #include "risk/order_checks/pre_trade.hpp"
 

@@ -4,7 +4,7 @@
 #include "orders/brackets.hpp"
 #include "orders/quotes.hpp"
 #include "orders/retries.hpp"
-#include "risk/order_checks/shortfall.hpp"
+#include "risk/order_checks/rejection_details.hpp"
 
 namespace lockstep {
 

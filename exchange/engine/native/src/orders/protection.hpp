@@ -3,8 +3,8 @@
 
 #include "orders/stale_orders.hpp"
 #include "risk/order_checks/price_protection.hpp"
-#include "risk/order_checks/shortfall.hpp"
-#include "book/followers.hpp"
+#include "risk/order_checks/rejection_details.hpp"
+#include "book/band_followers.hpp"
 #include "control/bands.hpp"
 
 namespace lockstep {

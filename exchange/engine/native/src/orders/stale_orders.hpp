@@ -3,8 +3,8 @@
 // Orders are canceled only when they are about to trade, so a short outage empties no book.
 #pragma once
 
-#include "book/availability.hpp"
-#include "book/followers.hpp"
+#include "book/executable_qty.hpp"
+#include "book/band_followers.hpp"
 #include "orders/unfunded.hpp"
 #include "risk/account_value/stale_positions.hpp"
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "control/halts.hpp"
-#include "risk/kill_switches/runaway.hpp"
+#include "risk/kill_switches/runaway_limits.hpp"
 #include "book/all_or_none.hpp"
 #include "orders/pegs.hpp"
 #include "orders/reduce_only.hpp"

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "orders/unfunded.hpp"
-#include "risk/account_limits/family_limits.hpp"
+#include "risk/account_limits/sub_account_limits.hpp"
 #include "risk/account_value/lagging_positions.hpp"
 
 namespace lockstep {

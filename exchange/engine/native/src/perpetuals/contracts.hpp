@@ -4,7 +4,7 @@
 #include "control/instrument_fields.hpp"
 #include "control/scope.hpp"
 #include "perpetuals/revisions.hpp"
-#include "risk/margin_calls/sweep.hpp"
+#include "risk/margin_calls/sweep_timer.hpp"
 #include "risk/prices/price_guard.hpp"
 
 namespace lockstep {

@@ -5,8 +5,8 @@
 #include "orders/position_sides.hpp"
 #include "perpetuals/pools.hpp"
 #include "risk/edition.hpp"
-#include "risk/order_checks/shortfall.hpp"
-#include "book/availability.hpp"
+#include "risk/order_checks/rejection_details.hpp"
+#include "book/executable_qty.hpp"
 
 namespace lockstep::perp {
 

@@ -3,7 +3,7 @@
 
 #include "control/admin.hpp"
 #include "perpetuals/booking.hpp"
-#include "risk/order_checks/shortfall.hpp"
+#include "risk/order_checks/rejection_details.hpp"
 
 namespace lockstep::perp {
 

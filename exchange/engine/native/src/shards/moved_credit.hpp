@@ -4,8 +4,8 @@
 // account travel as a `MovedAccount` whose `cost` is the exposure and whose `cash` is the equity.
 #pragma once
 
-#include "risk/account_limits/family_limits.hpp"
-#include "risk/order_checks/shortfall.hpp"
+#include "risk/account_limits/sub_account_limits.hpp"
+#include "risk/order_checks/rejection_details.hpp"
 
 namespace lockstep {
 

@@ -3,7 +3,7 @@
 
 #include "retirement/commands.hpp"
 #include "retirement/retire.hpp"
-#include "risk/account_limits/limits.hpp"
+#include "risk/account_limits/limit_commands.hpp"
 #include "snapshot/snapshot_writer.hpp"
 #include "perpetuals/contracts.hpp"
 

@@ -8,7 +8,7 @@ only the quantities.
 from __future__ import annotations
 
 from exchange.engine.reference.book.order import Order
-from exchange.engine.reference.risk.risk_books import Holding
+from exchange.engine.reference.risk.risk_state import PositionCost
 from exchange.engine.reference.state import State
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.orders.trade_record import TradeRecord
@@ -31,7 +31,7 @@ def count_day_trades(state: State, record: TradeRecord) -> None:
             counts[state.trading_day] = counts.get(state.trading_day, 0) + 1
 
 
-def take_again(state: State, record: TradeRecord) -> None:
+def reapply_opened_qty(state: State, record: TradeRecord) -> None:
     """Apply a corrected trade to what was opened today. Call it before booking the new terms."""
     if record.trade_id < state.day_first_trade_id:
         return
@@ -40,7 +40,7 @@ def take_again(state: State, record: TradeRecord) -> None:
         _update_opened_qty(holding, position, signed_qty)
 
 
-def give_back(state: State, record: TradeRecord) -> None:
+def reverse_opened_qty(state: State, record: TradeRecord) -> None:
     """Undo a trade's effect on what was opened today. Call it after its booking is reversed."""
     for _, order, signed_qty in _sides(state, record):
         holding, position = _holding_and_position(state, order)
@@ -95,13 +95,13 @@ def _sides(state: State, record: TradeRecord) -> tuple[tuple[int, Order, int], .
     return (BUYER, buy_order, record.qty), (SELLER, sell_order, -record.qty)
 
 
-def _holding_and_position(state: State, order: Order) -> tuple[Holding, int]:
+def _holding_and_position(state: State, order: Order) -> tuple[PositionCost, int]:
     account_id = order.account_id
     instrument_id = order.instrument_id
     return state.risk.holding(account_id, instrument_id), state.position(account_id, instrument_id)
 
 
-def _update_opened_qty(holding: Holding, position: int, signed_qty: int) -> bool:
+def _update_opened_qty(holding: PositionCost, position: int, signed_qty: int) -> bool:
     """Apply an execution to what was opened today. Return whether it closes some of that."""
     if not position or (position > 0) == (signed_qty > 0):
         holding.opened_qty += signed_qty

@@ -36,10 +36,10 @@ def derive_limits(state: State, account_id: int) -> None:
 
 def derive_all_limits(state: State) -> None:
     """Update all limits in force after the shards, the edition or the rules version changed."""
-    state.risk.shares = 1
+    state.risk.shard_count = 1
     if has_edition(state, DIVIDING_EDITIONS):
         shard_keys = list(state.records.irange((MAP,), (MAP + "\0",)))
-        state.risk.shares = len(shard_keys) or 1
+        state.risk.shard_count = len(shard_keys) or 1
     for account_id in state.accounts:
         _derive_account(state, account_id)
 
@@ -58,12 +58,12 @@ def _derive_account(state: State, account_id: int) -> None:
     if account.parent_id:
         limits = within_main(limits, risk.stated(account.parent_id))
     if account.reduce_only or state.main_account(account_id).reduce_only:
-        risk.reducing.add(account_id)
+        risk.reduce_only_accounts.add(account_id)
     else:
-        risk.reducing.discard(account_id)
+        risk.reduce_only_accounts.discard(account_id)
     # The pre-trade checks skip accounts without an entry, so these two kinds always get one.
     if account.parent_id or account.reduce_only or not limits.is_empty():
-        credit_limit = shard_share(limits.credit_limit, risk.shares)
+        credit_limit = shard_share(limits.credit_limit, risk.shard_count)
         risk.account_limits[account_id] = replace(limits, credit_limit=credit_limit)
     else:
         risk.account_limits.pop(account_id, None)

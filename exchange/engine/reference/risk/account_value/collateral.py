@@ -6,20 +6,23 @@ from typing import NamedTuple
 
 from exchange.engine.reference.risk.account_value.valuation import (
     NO_CHANGE,
-    Change,
-    Worth,
-    appraise,
+    AccountValuation,
+    ExposureChange,
     exposure_with,
-    involved,
+    involved_listings,
+    value_account,
 )
-from exchange.engine.reference.risk.margin_requirements.requirements import UNKNOWN_VALUE, share
+from exchange.engine.reference.risk.margin_requirements.position_margin import (
+    UNKNOWN_VALUE,
+    bp_rounded_up,
+)
 from exchange.engine.reference.risk.prices.asset_rates import (
     AMOUNT_MAX,
     asset_links,
-    rate_of,
-    root_of,
+    asset_rate,
+    display_unit_price,
+    root_currency,
     to_root,
-    whole_price,
 )
 from exchange.engine.reference.state import State
 from exchange.model.enums import OptionType
@@ -28,7 +31,7 @@ from exchange.model.money.risk import AccountLimits, AccountType
 from exchange.model.units import CASH_DECIMALS, PRICE_MAX
 
 
-class Collateral(NamedTuple):
+class CollateralValuation(NamedTuple):
     """An account's equity, exposure and margin over one pool of assets, in the root currency.
 
     Attributes:
@@ -59,28 +62,28 @@ class Collateral(NamedTuple):
     def initial(self, limits: AccountLimits) -> int:
         """The initial margin of the positions and open orders."""
         initial_bp, _ = limits.margins_bp()
-        return share(self.rated_worst, initial_bp) + self.own_initial
+        return bp_rounded_up(self.rated_worst, initial_bp) + self.own_initial
 
     def maintenance(self, limits: AccountLimits) -> int:
         """The maintenance margin of the positions."""
         _, maintenance_bp = limits.margins_bp()
-        return share(self.rated_gross, maintenance_bp) + self.own_maintenance
+        return bp_rounded_up(self.rated_gross, maintenance_bp) + self.own_maintenance
 
     def spare(self, limits: AccountLimits) -> int:
         """The spare margin: equity less fees and initial margin. It can be negative."""
         return self.equity - self.fees - self.initial(limits)
 
 
-def collateral(
-    state: State, account_id: int, currency: str, change: Change = NO_CHANGE
-) -> Collateral:
+def value_collateral(
+    state: State, account_id: int, currency: str, change: ExposureChange = NO_CHANGE
+) -> CollateralValuation:
     """Value an account in a currency's pool, as it would be after a change to its open orders."""
     if currency not in asset_links(state):
-        valuation = appraise(state, account_id, currency, change)
+        valuation = value_account(state, account_id, currency, change)
         own_maintenance, own_initial = _own_margins(state, account_id, currency, valuation, change)
         rated_gross = valuation.gross - valuation.own.gross
         rated_worst = valuation.worst - valuation.own.worst
-        return Collateral(
+        return CollateralValuation(
             valuation.equity,
             valuation.gross,
             valuation.worst,
@@ -92,19 +95,19 @@ def collateral(
             own_initial,
         )
     assets = state.risk.currencies(account_id)
-    for listing in involved(state, account_id, change):
+    for listing in involved_listings(state, account_id, change):
         assets |= {listing.instrument.currency, listing.instrument.base_asset}
-    root = root_of(state, currency)
+    root = root_currency(state, currency)
     by_asset = [
-        asset_collateral(state, account_id, asset, change)
+        value_pooled_asset(state, account_id, asset, change)
         for asset in sorted(assets)
-        if root_of(state, asset) == root
+        if root_currency(state, asset) == root
     ]
     field_totals = map(sum, zip(*by_asset, strict=True))
-    return Collateral(*field_totals)
+    return CollateralValuation(*field_totals)
 
 
-def owes_elsewhere(state: State, account_id: int, currency: str) -> bool:
+def has_deficit_elsewhere(state: State, account_id: int, currency: str) -> bool:
     """Whether a cash account owes another currency, or a margin account lacks margin in one."""
     limits = state.risk.account_limits.get(account_id)
     if limits is None or not limits.account_type:
@@ -114,17 +117,21 @@ def owes_elsewhere(state: State, account_id: int, currency: str) -> bool:
         currencies.add(state.listings[instrument_id].instrument.currency)
     if limits.account_type == AccountType.CASH:
         other_currencies = sorted(currencies - {currency})
-        valuations = (appraise(state, account_id, other) for other in other_currencies)
+        valuations = (value_account(state, account_id, other) for other in other_currencies)
         return any(min(valuation.cash, valuation.equity) < 0 for valuation in valuations)
-    other_roots = {root_of(state, other) for other in currencies} - {root_of(state, currency)}
-    pools = (collateral(state, account_id, root) for root in sorted(other_roots))
+    other_roots = {root_currency(state, other) for other in currencies} - {
+        root_currency(state, currency)
+    }
+    pools = (value_collateral(state, account_id, root) for root in sorted(other_roots))
     return any(pool.equity < pool.maintenance(limits) for pool in pools)
 
 
-def asset_collateral(state: State, account_id: int, asset: str, change: Change) -> Collateral:
+def value_pooled_asset(
+    state: State, account_id: int, asset: str, change: ExposureChange
+) -> CollateralValuation:
     """Value an account's balance of one pooled asset, with the instruments quoted in that asset."""
-    valuation = appraise(state, account_id, asset, change)
-    rate = rate_of(state, asset)
+    valuation = value_account(state, account_id, asset, change)
+    rate = asset_rate(state, asset)
     pair = asset_links(state)[asset].pair
     haircut_bp = pair.instrument.haircut_bp if pair else 0
     instrument_exposure = valuation.worst_of_one
@@ -144,12 +151,12 @@ def asset_collateral(state: State, account_id: int, asset: str, change: Change) 
     maintenance, initial = _own_margins(state, account_id, asset, valuation, change)
     equity = to_root(valuation.equity, rate)
     own_initial = exposure_in_root(initial) if valuation.own.initial > 0 else to_root(initial, rate)
-    return Collateral(
-        equity=equity - share(max(equity, 0), haircut_bp),
+    return CollateralValuation(
+        equity=equity - bp_rounded_up(max(equity, 0), haircut_bp),
         gross=to_root(gross, rate),
         worst=exposure_in_root(worst),
         worst_of_one=to_root(instrument_exposure, rate),
-        fees=to_root(valuation.fees + share(valuation.incoming, haircut_bp), rate),
+        fees=to_root(valuation.fees + bp_rounded_up(valuation.incoming, haircut_bp), rate),
         rated_gross=to_root(gross - valuation.own.gross, rate),
         rated_worst=exposure_in_root(worst - valuation.own.worst),
         own_maintenance=to_root(maintenance, rate),
@@ -158,7 +165,11 @@ def asset_collateral(state: State, account_id: int, asset: str, change: Change) 
 
 
 def _own_margins(
-    state: State, account_id: int, currency: str, valuation: Worth, change: Change
+    state: State,
+    account_id: int,
+    currency: str,
+    valuation: AccountValuation,
+    change: ExposureChange,
 ) -> tuple[int, int]:
     """The maintenance and initial margin that do not come from the account's rates.
 
@@ -166,7 +177,7 @@ def _own_margins(
     """
     maintenance = valuation.own.maintenance
     initial = valuation.own.initial
-    for listing in involved(state, account_id, change):
+    for listing in involved_listings(state, account_id, change):
         instrument = listing.instrument
         is_unlinked_option = instrument.option.underlying_id and not listing.underlying
         if is_unlinked_option and instrument.currency == currency:
@@ -188,7 +199,7 @@ def _unlinked_option_margin(state: State, option: Instrument) -> int:
     strike = terms.strike_price
     cash_per_price_unit = int(10 ** (CASH_DECIMALS - option.price_decimals))
     underlying = state.listings[terms.underlying_id]
-    spot = min(whole_price(underlying) // cash_per_price_unit, PRICE_MAX) or strike
+    spot = min(display_unit_price(underlying) // cash_per_price_unit, PRICE_MAX) or strike
     if terms.option_type == OptionType.CALL:
         return max(spot // 5 - max(strike - spot, 0), spot // 10)
     return max(spot // 5 - max(spot - strike, 0), strike // 10)

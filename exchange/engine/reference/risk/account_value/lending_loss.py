@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from exchange.engine.reference.risk.account_value.valuation import Change, leg_of
-from exchange.engine.reference.risk.margin_requirements.requirements import (
-    Leg,
-    Level,
+from exchange.engine.reference.risk.account_value.valuation import ExposureChange, leg_of
+from exchange.engine.reference.risk.margin_requirements.position_margin import (
+    MarginLeg,
+    MarginLevel,
+    bp_rounded_up,
     margin_of,
-    share,
 )
-from exchange.engine.reference.risk.prices.asset_rates import in_root
+from exchange.engine.reference.risk.prices.asset_rates import value_in_root
 from exchange.engine.reference.risk.prices.lending_price import RateRange
-from exchange.engine.reference.risk.prices.marks import width_around
+from exchange.engine.reference.risk.prices.marks import protection_range
 from exchange.engine.reference.state import Listing, State
 from exchange.model.money.risk import BASIS_POINTS, AccountLimits
 
 
-class LendingLoss(NamedTuple):
+class LendingPriceLoss(NamedTuple):
     """An account's loss in one instrument if its price returns to the lending price.
 
     Attributes:
@@ -30,31 +30,31 @@ class LendingLoss(NamedTuple):
     exposure: int = 0
 
 
-def lending_loss(
-    state: State, limits: AccountLimits, listing: Listing, price: int, change: Change
-) -> LendingLoss:
+def lending_price_loss(
+    state: State, limits: AccountLimits, listing: Listing, price: int, change: ExposureChange
+) -> LendingPriceLoss:
     """The loss at `price` in an instrument other than a spot pair, in the root currency."""
     currency = listing.instrument.currency
     leg = leg_of(state, limits.account_id, listing, change)
     position_loss = leg.position * (leg.mark - price) * listing.scale
     loss = max(position_loss + _order_loss(leg, price), 0)
-    return LendingLoss(
-        amount=RateRange(state, currency).highest(in_root(state, loss, currency)),
-        margin=in_root(state, margin_of(limits, leg, Level.INITIAL), currency),
-        exposure=in_root(state, leg.worst_case(), currency),
+    return LendingPriceLoss(
+        amount=RateRange(state, currency).highest(value_in_root(state, loss, currency)),
+        margin=value_in_root(state, margin_of(limits, leg, MarginLevel.INITIAL), currency),
+        exposure=value_in_root(state, leg.worst_case(), currency),
     )
 
 
-def _order_loss(leg: Leg, price: int) -> int:
+def _order_loss(leg: MarginLeg, price: int) -> int:
     """The loss of the open orders at `price`.
 
     They count as filled a protection width from the mark, since they can be repriced to there
     without a check.
     """
-    worst_fills = width_around(leg.listing, leg.mark)
+    worst_fills = protection_range(leg.listing, leg.mark)
     if price < leg.mark and leg.high > 0:
         loss_bp = BASIS_POINTS - price * BASIS_POINTS // worst_fills.high
-        return share(leg.buy_value, loss_bp)
+        return bp_rounded_up(leg.buy_value, loss_bp)
     if price > leg.mark and leg.low < 0:
         return leg.sell_qty * (price - worst_fills.low) * leg.listing.scale
     return 0

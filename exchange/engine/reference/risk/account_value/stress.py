@@ -9,11 +9,13 @@ from msgspec.structs import asdict, replace
 
 from exchange.engine.reference.perpetuals import pools
 from exchange.engine.reference.perpetuals.mark_price import take_index
-from exchange.engine.reference.risk.account_value.collateral import collateral
-from exchange.engine.reference.risk.margin_calls.margin import maintenance
-from exchange.engine.reference.risk.prices.asset_rates import root_of
-from exchange.engine.reference.risk.prices.marks import quoted_mark
-from exchange.engine.reference.risk.prices.price_guard import centered, near_index
+from exchange.engine.reference.risk.account_value.collateral import value_collateral
+from exchange.engine.reference.risk.margin_calls.calls_and_variation_margin import (
+    maintenance_margin_of,
+)
+from exchange.engine.reference.risk.prices.asset_rates import root_currency
+from exchange.engine.reference.risk.prices.marks import valuation_price
+from exchange.engine.reference.risk.prices.price_guard import centered_guard, clamp_to_index
 from exchange.engine.reference.state import Listing, State
 from exchange.engine.stress_views import (
     DISTANCE_MAX,
@@ -27,7 +29,7 @@ from exchange.model.money.risk import BASIS_POINTS
 from exchange.model.units import PRICE_MAX
 
 
-def stress(state: State, query: StressQuery) -> StressPage:
+def run_stress_query(state: State, query: StressQuery) -> StressPage:
     """The next page of margin pools and margin accounts within `query.within` of liquidation."""
     views: list[PoolRiskView] = []
     account_id = query.after
@@ -61,7 +63,7 @@ def _stressed_marks(state: State, query: StressQuery) -> Iterator[SuppliedMark]:
             continue
         if row.mark_price or row.index_price:
             yield row
-        elif query.move_bp and (mark := quoted_mark(listing)):
+        elif query.move_bp and (mark := valuation_price(listing)):
             move = abs(mark - listing.instrument.price_offset) * query.move_bp // BASIS_POINTS
             price = max(1, min(mark + move, PRICE_MAX))
             yield replace(listing.supplied.mark, mark_price=price, index_price=price)
@@ -73,7 +75,9 @@ def _moves_with_market(state: State, listing: Listing) -> bool:
     An option follows its underlying instead, and a cross rate stays if both its assets move.
     """
     instrument = listing.instrument
-    is_cross = instrument.base_asset and root_of(state, instrument.currency) != instrument.currency
+    is_cross = (
+        instrument.base_asset and root_currency(state, instrument.currency) != instrument.currency
+    )
     return not (instrument.option.underlying_id or is_cross)
 
 
@@ -89,9 +93,9 @@ def _apply_mark(state: State, mark: SuppliedMark, undo: ExitStack) -> None:
     undo.callback(setattr, listing, "supplied", listing.supplied)
     undo.callback(setattr, listing.guard, "valuation", valuation)
     listing.supplied = replace(listing.supplied, mark=mark)
-    price = near_index(listing, valuation.price) if valuation.protection_bp else 0
+    price = clamp_to_index(listing, valuation.price) if valuation.protection_bp else 0
     if not valuation.low < price < valuation.high:
-        listing.guard.valuation = centered(listing, price)
+        listing.guard.valuation = centered_guard(listing, price)
 
 
 def _perpetual_pool_views(state: State, account_id: int) -> Iterator[PoolRiskView]:
@@ -120,9 +124,9 @@ def _margin_account_views(state: State, account_id: int) -> Iterator[PoolRiskVie
     currencies = state.risk.currencies(account_id)
     for instrument_id in state.positions.get(account_id, ()):
         currencies.add(state.listings[instrument_id].instrument.currency)
-    for root in sorted({root_of(state, currency) for currency in currencies}):
-        valuation = collateral(state, account_id, root)
-        required = maintenance(state, account_id, valuation)
+    for root in sorted({root_currency(state, currency) for currency in currencies}):
+        valuation = value_collateral(state, account_id, root)
+        required = maintenance_margin_of(state, account_id, valuation)
         if required > 0:
             yield PoolRiskView(
                 distance=_distance(valuation.equity, required, valuation.gross),

@@ -26,19 +26,19 @@ from msgspec.structs import replace
 from exchange.engine.reference.accounts.accrued_interest import worst_interest
 from exchange.engine.reference.accounts.fees import schedule_of, worst_fee
 from exchange.engine.reference.risk.margin_requirements.offsets import (
-    group_of,
-    grouped,
-    relief,
-    uncovered_calls,
+    legs_by_risk_group,
+    margin_offset,
+    risk_group_of,
+    uncovered_call_value,
 )
-from exchange.engine.reference.risk.margin_requirements.requirements import (
-    Leg,
-    Level,
+from exchange.engine.reference.risk.margin_requirements.position_margin import (
+    MarginLeg,
+    MarginLevel,
     has_own_margin,
     own_margin,
     secured_cash,
 )
-from exchange.engine.reference.risk.prices.marks import quoted_mark
+from exchange.engine.reference.risk.prices.marks import valuation_price
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import OrderFlag, Side
 from exchange.model.money.risk import AccountLimits, AccountType, FeeSchedule
@@ -50,7 +50,7 @@ _NO_POSITIONS: dict[int, int] = {}
 _HELD_MAX = 1 << 100
 
 
-class Change(NamedTuple):
+class ExposureChange(NamedTuple):
     """What a new order or a replace would add to an account's open orders on one side.
 
     Attributes:
@@ -65,10 +65,10 @@ class Change(NamedTuple):
     orders: int = 0
 
 
-NO_CHANGE = Change(0, 0, 0, 0)
+NO_CHANGE = ExposureChange(0, 0, 0, 0)
 
 
-class OwnMargin(NamedTuple):
+class OwnMarginTotals(NamedTuple):
     """An account's totals in options and in instruments with their own margin terms.
 
     Attributes:
@@ -82,7 +82,7 @@ class OwnMargin(NamedTuple):
     maintenance: int = 0
 
 
-class Worth(NamedTuple):
+class AccountValuation(NamedTuple):
     """An account's cash, equity, exposure and reservations in one currency, in cash units.
 
     Attributes:
@@ -113,7 +113,7 @@ class Worth(NamedTuple):
     outgoing: int
     incoming: int
     secured: int
-    own: OwnMargin
+    own: OwnMarginTotals
 
     @property
     def instrument_exposure(self) -> int:
@@ -128,7 +128,9 @@ class Worth(NamedTuple):
 
 def position_value(state: State, account_id: int, instrument_id: int) -> int:
     """The signed value of a position at its valuation price."""
-    return _value_at(state, account_id, instrument_id, quoted_mark(state.listings[instrument_id]))
+    return _value_at(
+        state, account_id, instrument_id, valuation_price(state.listings[instrument_id])
+    )
 
 
 def unrealised_of(state: State, account_id: int, instrument_id: int) -> int:
@@ -137,7 +139,9 @@ def unrealised_of(state: State, account_id: int, instrument_id: int) -> int:
     return position_value(state, account_id, instrument_id) - cost
 
 
-def involved(state: State, account_id: int, change: Change = NO_CHANGE) -> list[Listing]:
+def involved_listings(
+    state: State, account_id: int, change: ExposureChange = NO_CHANGE
+) -> list[Listing]:
     """The instruments of an account's positions, its open orders and a change, sorted by id.
 
     Perpetuals are left out, because their margin pools stand apart from the account (R18.5).
@@ -154,10 +158,12 @@ def involved(state: State, account_id: int, change: Change = NO_CHANGE) -> list[
     ]
 
 
-def leg_of(state: State, account_id: int, listing: Listing, change: Change = NO_CHANGE) -> Leg:
+def leg_of(
+    state: State, account_id: int, listing: Listing, change: ExposureChange = NO_CHANGE
+) -> MarginLeg:
     """An account's position and open orders in one instrument, as they would be after a change."""
     instrument_id = listing.instrument.instrument_id
-    mark = quoted_mark(listing)
+    mark = valuation_price(listing)
     position = state.position(account_id, instrument_id)
     value = _value_at(state, account_id, instrument_id, mark) if position else 0
     if not listing.is_active:  # a delisted long is no collateral, but a short remains owed
@@ -165,10 +171,12 @@ def leg_of(state: State, account_id: int, listing: Listing, change: Change = NO_
     buy_qty, sell_qty, buy_value, sell_value = exposure_with(
         state, account_id, instrument_id, change
     )
-    return Leg(listing, position, mark, value, buy_qty, sell_qty, buy_value, sell_value)
+    return MarginLeg(listing, position, mark, value, buy_qty, sell_qty, buy_value, sell_value)
 
 
-def appraise(state: State, account_id: int, currency: str, change: Change = NO_CHANGE) -> Worth:
+def value_account(
+    state: State, account_id: int, currency: str, change: ExposureChange = NO_CHANGE
+) -> AccountValuation:
     """Value an account in one currency, as it would be after a change to its open orders."""
     risk = state.risk
     limits = risk.account_limits.get(account_id)
@@ -179,7 +187,7 @@ def appraise(state: State, account_id: int, currency: str, change: Change = NO_C
     equity = cash + receivable - owed
     own_legs = []  # in the instruments that have their own margin
     gross = worst = instrument_exposure = buys = fees = buy_fees = outgoing = incoming = 0
-    for listing in involved(state, account_id, change):
+    for listing in involved_listings(state, account_id, change):
         instrument = listing.instrument
         instrument_id = instrument.instrument_id
         if instrument.base_asset and currency in {instrument.base_asset, instrument.currency}:
@@ -214,14 +222,14 @@ def appraise(state: State, account_id: int, currency: str, change: Change = NO_C
             buy_fees += buy_fee
             fees += buy_fee + worst_fee(schedule, instrument, leg.sell_value, leg.sell_qty, 0)
     secured = 0
-    own = OwnMargin()
+    own = OwnMarginTotals()
     if own_legs and is_cash_account:
         secured = sum(map(secured_cash, own_legs))
-        for group_id in grouped(own_legs):
+        for group_id in legs_by_risk_group(own_legs):
             owed += _missing_cover_in(state, account_id, group_id, currency)
     elif own_legs and limits is not None and limits.account_type == AccountType.MARGIN:
         own = _own_margin_totals(state, limits, own_legs, change)
-    return Worth(
+    return AccountValuation(
         cash,
         equity,
         gross,
@@ -239,27 +247,31 @@ def appraise(state: State, account_id: int, currency: str, change: Change = NO_C
 
 
 def _own_margin_totals(
-    state: State, limits: AccountLimits, legs: list[Leg], change: Change
-) -> OwnMargin:
-    def leg_in(listing: Listing) -> Leg:
+    state: State, limits: AccountLimits, legs: list[MarginLeg], change: ExposureChange
+) -> OwnMarginTotals:
+    def leg_in(listing: Listing) -> MarginLeg:
         return leg_of(state, limits.account_id, listing, change)
 
-    def margin_at(level: Level) -> int:
+    def margin_at(level: MarginLevel) -> int:
         before_offsets = sum(own_margin(limits, leg, level) for leg in legs)
-        groups = grouped(legs).values()
-        return before_offsets - sum(relief(state, limits, group, leg_in, level) for group in groups)
+        groups = legs_by_risk_group(legs).values()
+        return before_offsets - sum(
+            margin_offset(state, limits, group, leg_in, level) for group in groups
+        )
 
-    initial = margin_at(Level.INITIAL)
-    maintenance = margin_at(Level.MAINTENANCE)
+    initial = margin_at(MarginLevel.INITIAL)
+    maintenance = margin_at(MarginLevel.MAINTENANCE)
     gross = sum(abs(leg.value) for leg in legs)
     worst = sum(leg.worst_case() for leg in legs)
-    return OwnMargin(gross, worst, initial, maintenance)
+    return OwnMarginTotals(gross, worst, initial, maintenance)
 
 
-def uncovered(state: State, account_id: int, listing: Listing, change: Change = NO_CHANGE) -> int:
+def missing_call_cover(
+    state: State, account_id: int, listing: Listing, change: ExposureChange = NO_CHANGE
+) -> int:
     """The value of the cover that short calls lack, in the risk groups that use an instrument."""
     underlying = listing.underlying or listing
-    group_ids = {group_of(member) for member in (listing, *underlying.extra_of)}
+    group_ids = {risk_group_of(member) for member in (listing, *underlying.extra_of)}
     currency = listing.instrument.currency
     return sum(
         _missing_cover_in(state, account_id, group_id, currency, change)
@@ -268,25 +280,25 @@ def uncovered(state: State, account_id: int, listing: Listing, change: Change = 
 
 
 def _missing_cover_in(
-    state: State, account_id: int, group_id: int, currency: str, change: Change = NO_CHANGE
+    state: State, account_id: int, group_id: int, currency: str, change: ExposureChange = NO_CHANGE
 ) -> int:
     """The value of the cover that short calls lack in one risk group."""
 
-    def leg_in(listing: Listing) -> Leg:
+    def leg_in(listing: Listing) -> MarginLeg:
         return leg_of(state, account_id, listing, change)
 
     options = [
         listing
-        for listing in involved(state, account_id, change)
+        for listing in involved_listings(state, account_id, change)
         if listing.underlying
-        and group_of(listing) == group_id
+        and risk_group_of(listing) == group_id
         and listing.instrument.currency == currency
     ]
-    return uncovered_calls([leg_in(option) for option in options], leg_in)
+    return uncovered_call_value([leg_in(option) for option in options], leg_in)
 
 
 @contextmanager
-def supposing(
+def assume_trades(
     state: State, account_id: int, trades: list[tuple[Listing, int, int]]
 ) -> Iterator[None]:
     """Change an account temporarily as if it had traded. Use this only to value the account.
@@ -322,7 +334,7 @@ def supposing(
 
 
 @contextmanager
-def priced_at(listing: Listing, price: int) -> Iterator[None]:
+def assume_mark(listing: Listing, price: int) -> Iterator[None]:
     """Price an instrument temporarily as if a mark had been supplied. Use this only to value."""
     supplied = listing.supplied
     listing.supplied = replace(supplied, mark=replace(supplied.mark, mark_price=price))
@@ -341,7 +353,7 @@ def held_qty(state: State, account_id: int, listing: Listing) -> int:
     return max(-_HELD_MAX, min(qty, _HELD_MAX))
 
 
-def opened_by(state: State, account_id: int, listing: Listing, side: int) -> int:
+def position_for_side(state: State, account_id: int, listing: Listing, side: int) -> int:
     """The signed position that an order of a side changes, unless the order is reduce-only.
 
     In hedge mode (R18.13) that is the long for a buy and the short for a sale.
@@ -352,7 +364,7 @@ def opened_by(state: State, account_id: int, listing: Listing, side: int) -> int
     return state.perpetuals.position(account_id, instrument_id, position_side_of(side, 0)).side_qty
 
 
-def unexited_qty(state: State, account_id: int, instrument_id: int) -> int:
+def position_less_reduce_only(state: State, account_id: int, instrument_id: int) -> int:
     """The size of a position less its reduce-only orders. It is negative if they exceed it."""
     position = state.position(account_id, instrument_id)
     closing_side = Side.SELL if position > 0 else Side.BUY
@@ -386,14 +398,14 @@ def open_quantities(state: State, account_id: int, instrument_id: int) -> tuple[
         closing_buys = _reduce_only_qty(state, account_id, instrument_id, Side.BUY)
         closing_sells = _reduce_only_qty(state, account_id, instrument_id, Side.SELL)
         return exposure.buy_qty - closing_buys, exposure.sell_qty - closing_sells
-    excess_qty = max(-unexited_qty(state, account_id, instrument_id), 0)
+    excess_qty = max(-position_less_reduce_only(state, account_id, instrument_id), 0)
     if state.position(account_id, instrument_id) > 0:
         return exposure.buy_qty, exposure.sell_qty - excess_qty
     return exposure.buy_qty - excess_qty, exposure.sell_qty
 
 
 def exposure_with(
-    state: State, account_id: int, instrument_id: int, change: Change
+    state: State, account_id: int, instrument_id: int, change: ExposureChange
 ) -> tuple[int, int, int, int]:
     """The open buy quantity, sell quantity, buy value and sell value after a change."""
     exposure = state.risk.exposures.of(account_id, instrument_id)
@@ -408,7 +420,7 @@ def exposure_with(
 
 
 def _pair_flow(
-    state: State, account_id: int, listing: Listing, asset: str, change: Change
+    state: State, account_id: int, listing: Listing, asset: str, change: ExposureChange
 ) -> tuple[int, int]:
     """How much of one of a spot pair's assets the open orders in it would spend and receive."""
     pair = listing.instrument
@@ -428,7 +440,7 @@ def _pair_flow(
 
 
 def _buy_order_count(
-    state: State, account_id: int, listing: Listing, schedule: FeeSchedule, change: Change
+    state: State, account_id: int, listing: Listing, schedule: FeeSchedule, change: ExposureChange
 ) -> int:
     """How many open buys must reserve the fee per order."""
     if not schedule.per_order:

@@ -73,7 +73,7 @@ def _validate_switch(state: State, command: EngageKillSwitch | ReleaseKillSwitch
     return Verdict(target_id=command.target_id)
 
 
-def engage(state: State, out: Emitter, command: EngageKillSwitch) -> None:
+def engage_kill_switch(state: State, out: Emitter, command: EngageKillSwitch) -> None:
     """Engage a kill switch, and cancel the orders in its scope."""
     scope = command.scope
     target_id = command.target_id
@@ -83,7 +83,7 @@ def engage(state: State, out: Emitter, command: EngageKillSwitch) -> None:
     cancel_all(state, out, _orders_in_scope(state, command), CancelReason.KILL_SWITCH)
 
 
-def release(state: State, out: Emitter, command: ReleaseKillSwitch) -> None:
+def release_kill_switch(state: State, out: Emitter, command: ReleaseKillSwitch) -> None:
     """Release an engaged kill switch, and start new windows for its target's runaway limits."""
     scope = command.scope
     target_id = command.target_id
@@ -125,7 +125,7 @@ def _operator_cancel(state: State, out: Emitter, command: OperatorCancel) -> Non
 
 
 KILL_SWITCH_RULES: dict[type, AdminRule] = {
-    EngageKillSwitch: AdminRule(_validate_switch, engage, _orders_in_scope),
-    ReleaseKillSwitch: AdminRule(_validate_switch, release),
+    EngageKillSwitch: AdminRule(_validate_switch, engage_kill_switch, _orders_in_scope),
+    ReleaseKillSwitch: AdminRule(_validate_switch, release_kill_switch),
     OperatorCancel: AdminRule(_validate_operator_cancel, _operator_cancel, _orders_in_filter),
 }

@@ -5,8 +5,8 @@ from __future__ import annotations
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.unfunded import fit_to_position
-from exchange.engine.reference.risk.account_limits.family_limits import worst_qty
-from exchange.engine.reference.risk.account_value.valuation import opened_by
+from exchange.engine.reference.risk.account_limits.sub_account_limits import worst_case_position
+from exchange.engine.reference.risk.account_value.valuation import position_for_side
 from exchange.engine.reference.risk.order_checks.order_holds import is_held
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, Side
@@ -15,9 +15,9 @@ from exchange.model.notation.decimals import decimal_text
 _REASON = CancelReason.ACCOUNT_REDUCE_ONLY
 
 
-def would_open(state: State, account_id: int, listing: Listing, more: int) -> str:
+def reduce_only_breach(state: State, account_id: int, listing: Listing, more: int) -> str:
     """The rejection detail if a reduce-only account may not buy the signed quantity, or ""."""
-    if not more or account_id not in state.risk.reducing:
+    if not more or account_id not in state.risk.reduce_only_accounts:
         return ""
     is_buy = more > 0
     side = Side.BUY if is_buy else Side.SELL
@@ -29,7 +29,7 @@ def would_open(state: State, account_id: int, listing: Listing, more: int) -> st
         f"the account is reduce-only and can {'buy' if is_buy else 'sell'} "
         f"{decimal_text(max(room, 0), instrument.qty_decimals)} more {instrument.symbol}"
     )
-    position = opened_by(state, account_id, listing, side)
+    position = position_for_side(state, account_id, listing, side)
     closable_qty = -position if is_buy else position
     if abs(more) > closable_qty:
         return detail
@@ -39,9 +39,11 @@ def would_open(state: State, account_id: int, listing: Listing, more: int) -> st
     return detail + "; flag it reduce-only"
 
 
-def fit_account(state: State, out: Emitter, account_id: int, instrument_id: int = 0) -> None:
+def trim_reduce_only_account(
+    state: State, out: Emitter, account_id: int, instrument_id: int = 0
+) -> None:
     """If an account is reduce-only, lower or cancel its orders that could open a position."""
-    if account_id not in state.risk.reducing:
+    if account_id not in state.risk.reduce_only_accounts:
         return
     orders = state.open_orders.select(account_id=account_id, instrument_id=instrument_id)
     orders = [order for order in orders if not is_held(state, order)]  # they never execute here
@@ -60,10 +62,10 @@ def fit_account(state: State, out: Emitter, account_id: int, instrument_id: int 
                 cancel(state, out, order, _REASON)
 
 
-def fit_accounts(state: State, out: Emitter) -> None:
+def trim_reduce_only_accounts(state: State, out: Emitter) -> None:
     """Trim the orders of all reduce-only accounts, since an admin command may move any holding."""
-    for account_id in sorted(state.risk.reducing):
-        fit_account(state, out, account_id)
+    for account_id in sorted(state.risk.reduce_only_accounts):
+        trim_reduce_only_account(state, out, account_id)
 
 
 def _room_to_close(state: State, account_id: int, listing: Listing, side: int) -> int:
@@ -72,7 +74,7 @@ def _room_to_close(state: State, account_id: int, listing: Listing, side: int) -
     Spot pairs with the same base asset share one balance, so the orders in all of them count.
     """
     pair = listing.instrument
-    room = -worst_qty(state, account_id, listing, side)
+    room = -worst_case_position(state, account_id, listing, side)
     if not pair.base_asset:
         return room
     in_other_pairs = 0  # in cash units of the base asset

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from exchange.engine.reference.control.timers import later
-from exchange.engine.reference.risk.prices.marks import quoted_mark
-from exchange.engine.reference.risk.risk_books import RunawayCounts, RunawayGuard
+from exchange.engine.reference.risk.prices.marks import valuation_price
+from exchange.engine.reference.risk.risk_state import RunawayCounts, RunawayGuard
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import KillScope
 from exchange.model.orders.trade_record import TradeRecord
@@ -32,21 +32,21 @@ def start_window(state: State, guard: RunawayGuard) -> None:
     else:
         account_ids = state.covered_by(limits.target_id)
     for account_id in account_ids:
-        hold_positions(state, guard, account_id)
+        add_positions_to_pnl(state, guard, account_id)
 
 
-def hold_positions(state: State, guard: RunawayGuard, account_id: int) -> None:
+def add_positions_to_pnl(state: State, guard: RunawayGuard, account_id: int) -> None:
     """Add an account's positions to a guard's P&L, as if they were bought at their marks now."""
     limits = guard.counts.limits
     if not limits.max_loss:
         return
     for instrument_id, qty in state.positions.get(account_id, {}).items():
         listing = state.listings[instrument_id]
-        if listing.instrument.currency == limits.currency and (mark := quoted_mark(listing)):
+        if listing.instrument.currency == limits.currency and (mark := valuation_price(listing)):
             _add_to_pnl(guard, instrument_id, qty, qty * mark * listing.scale)
 
 
-def measures(state: State, guard: RunawayGuard) -> tuple[int, int, int, int]:
+def runaway_measures(state: State, guard: RunawayGuard) -> tuple[int, int, int, int]:
     """The window's loss, notional, executions and rejections, as `RunawayMeasure` orders them."""
     counts = guard.counts
     positions_value = sum(
@@ -90,10 +90,10 @@ def count_rejection(state: State, member_id: int, account_id: int, reason: int) 
         guard.counts.rejections += 1
 
 
-def set_aside(state: State, listing: Listing) -> list[tuple[RunawayGuard, int]]:
+def remove_from_runaway_pnl(state: State, listing: Listing) -> list[tuple[RunawayGuard, int]]:
     """Take an instrument out of every guard's P&L at its mark, before its units change.
 
-    Return each guard with its quantity, for `take_back`.
+    Return each guard with its quantity, for `restore_to_runaway_pnl`.
     """
     instrument_id = listing.instrument.instrument_id
     removed = []
@@ -105,7 +105,7 @@ def set_aside(state: State, listing: Listing) -> list[tuple[RunawayGuard, int]]:
     return removed
 
 
-def take_back(
+def restore_to_runaway_pnl(
     listing: Listing, aside: list[tuple[RunawayGuard, int]], ratio: tuple[int, int] = (1, 1)
 ) -> None:
     """Put removed quantities back at the new mark, so that a change of units is no gain or loss.
@@ -119,7 +119,7 @@ def take_back(
 
 
 def _marked_value(listing: Listing, qty: int) -> int:
-    return qty * quoted_mark(listing) * listing.scale
+    return qty * valuation_price(listing) * listing.scale
 
 
 def _add_to_pnl(guard: RunawayGuard, instrument_id: int, qty: int, paid: int) -> None:

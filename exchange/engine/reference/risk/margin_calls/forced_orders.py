@@ -21,10 +21,10 @@ from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.retries import remember
 from exchange.engine.reference.orders.stale_orders import drop_unsafe_orders
 from exchange.engine.reference.origin import Origin
-from exchange.engine.reference.risk.order_checks.price_protection import reach_of_forced
-from exchange.engine.reference.risk.prices.asset_rates import asset_links, root_of
-from exchange.engine.reference.risk.prices.marks import mark_of
-from exchange.engine.reference.risk.risk_books import Call
+from exchange.engine.reference.risk.order_checks.price_protection import forced_order_limit
+from exchange.engine.reference.risk.prices.asset_rates import asset_links, root_currency
+from exchange.engine.reference.risk.prices.marks import last_or_reference_price
+from exchange.engine.reference.risk.risk_state import OpenMarginCall
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import CommandKind, NewOrder
 from exchange.model.enums import CancelReason, OrdType, Side, StpMode, TimeInForce
@@ -33,7 +33,7 @@ from exchange.model.orders.forced import LIQUIDATION
 from exchange.model.versions.rules_version import RULES_11
 
 
-class Forced(NamedTuple):
+class ForcedOrder(NamedTuple):
     """The quantity and labels of an order that the venue enters to liquidate or deleverage.
 
     Attributes:
@@ -47,13 +47,15 @@ class Forced(NamedTuple):
     flags: int = 0
 
 
-def is_called(state: State, call: Call, listing: Listing) -> bool:
+def is_under_margin_call(state: State, call: OpenMarginCall, listing: Listing) -> bool:
     """Whether a margin call covers an instrument: one in its pool that is no perpetual."""
-    is_same_pool = root_of(state, listing.instrument.currency) == root_of(state, call.currency)
+    is_same_pool = root_currency(state, listing.instrument.currency) == root_currency(
+        state, call.currency
+    )
     return is_same_pool and not listing.perpetual
 
 
-def conversions(state: State, call: Call) -> Iterator[tuple[Listing, int]]:
+def asset_conversions(state: State, call: OpenMarginCall) -> Iterator[tuple[Listing, int]]:
     """The spot pairs and signed quantities to sell that turn an account's assets into the root.
 
     The asset farthest from the root comes first. Each balance is read only when its turn comes, so
@@ -62,10 +64,12 @@ def conversions(state: State, call: Call) -> Iterator[tuple[Listing, int]]:
     for asset, link in reversed(asset_links(state).items()):
         pair = link.pair
         balance = state.risk.balance(call.account_id, asset)
-        if pair is None or not balance or link.root != root_of(state, call.currency):
+        if pair is None or not balance or link.root != root_currency(state, call.currency):
             continue
         is_base = asset == pair.instrument.base_asset
-        amount_per_unit = pair.instrument.base_scale if is_base else mark_of(pair) * pair.scale
+        amount_per_unit = (
+            pair.instrument.base_scale if is_base else last_or_reference_price(pair) * pair.scale
+        )
         if not amount_per_unit:
             continue
         qty = abs(balance) // amount_per_unit
@@ -80,13 +84,15 @@ def forced_qty(listing: Listing, position: int) -> int:
     return min(abs(position), instrument.qty_ceiling) // instrument.lot_size * instrument.lot_size
 
 
-def force(state: State, out: Emitter, account_id: int, listing: Listing, position: int) -> int:
+def send_forced_order(
+    state: State, out: Emitter, account_id: int, listing: Listing, position: int
+) -> int:
     """Enter and match a forced order that closes a signed quantity. Return how much it closed."""
     qty = forced_qty(listing, position)
     if not qty:
         return 0
     source = LIQUIDATION if state.rules_version >= RULES_11 else ""
-    forced = Forced(-qty if position > 0 else qty, source=source)
+    forced = ForcedOrder(-qty if position > 0 else qty, source=source)
     order = accept_forced(state, out, account_id, listing, forced)
     drop_unsafe_orders(state, out, listing, order.side, order.cap_price)
     match(state, out, listing, order)
@@ -100,7 +106,7 @@ def force(state: State, out: Emitter, account_id: int, listing: Listing, positio
 
 
 def accept_forced(
-    state: State, out: Emitter, account_id: int, listing: Listing, forced: Forced
+    state: State, out: Emitter, account_id: int, listing: Listing, forced: ForcedOrder
 ) -> Order:
     """Accept and report a forced order. The caller executes it."""
     side = Side.BUY.value if forced.qty > 0 else Side.SELL.value
@@ -124,7 +130,7 @@ def accept_forced(
         source=forced.source,
     )
     order = accept(state, listing, command, 0)
-    order.cap_price = reach_of_forced(listing, side)
+    order.cap_price = forced_order_limit(listing, side)
     origin = Origin(CommandKind.NEW_ORDER, 0, 0)
     remember(state, order.id_key, origin, (EventKind.ACCEPTED, 0), order_id=order.order_id)
     out.emit(Accepted(order.state()))

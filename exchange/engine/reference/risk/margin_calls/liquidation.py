@@ -15,21 +15,25 @@ from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.market_cost import market_cost
 from exchange.engine.reference.orders.removal import cancel_all
 from exchange.engine.reference.orders.unfunded import fit_to_position
-from exchange.engine.reference.risk.account_value.collateral import collateral
-from exchange.engine.reference.risk.account_value.valuation import held_qty, leg_of, supposing
+from exchange.engine.reference.risk.account_value.collateral import value_collateral
+from exchange.engine.reference.risk.account_value.valuation import assume_trades, held_qty, leg_of
+from exchange.engine.reference.risk.margin_calls.expiry_payoff import ExpiryPayoff
 from exchange.engine.reference.risk.margin_calls.forced_orders import (
-    conversions,
-    force,
+    asset_conversions,
     forced_qty,
-    is_called,
+    is_under_margin_call,
+    send_forced_order,
 )
-from exchange.engine.reference.risk.margin_calls.hedges import Payoff
-from exchange.engine.reference.risk.margin_requirements.offsets import group_of
-from exchange.engine.reference.risk.margin_requirements.requirements import Level, margin_of, share
-from exchange.engine.reference.risk.order_checks.price_protection import reach_of_forced
-from exchange.engine.reference.risk.prices.asset_rates import rate_of, to_root
-from exchange.engine.reference.risk.prices.marks import quoted_mark
-from exchange.engine.reference.risk.risk_books import Call
+from exchange.engine.reference.risk.margin_requirements.offsets import risk_group_of
+from exchange.engine.reference.risk.margin_requirements.position_margin import (
+    MarginLevel,
+    bp_rounded_up,
+    margin_of,
+)
+from exchange.engine.reference.risk.order_checks.price_protection import forced_order_limit
+from exchange.engine.reference.risk.prices.asset_rates import asset_rate, to_root
+from exchange.engine.reference.risk.prices.marks import valuation_price
+from exchange.engine.reference.risk.risk_state import OpenMarginCall
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import CancelReason, Phase, Side
 from exchange.model.money.margin import LiquidationOrdered
@@ -42,12 +46,13 @@ PASSES = 2
 _REASON = CancelReason.FORCED_LIQUIDATION
 
 
-def restore_margin(state: State, out: Emitter, call: Call) -> None:
+def restore_margin(state: State, out: Emitter, call: OpenMarginCall) -> None:
     """Cancel an account's opening orders, and then close positions while it lacks margin."""
     orders = [
         order
         for order in state.open_orders.select(account_id=call.account_id)
-        if is_called(state, call, state.listings[order.instrument_id]) and not order.is_suspended
+        if is_under_margin_call(state, call, state.listings[order.instrument_id])
+        and not order.is_suspended
     ]
     opening_orders = []
     for order in orders:
@@ -97,14 +102,14 @@ class _MarginFigures(NamedTuple):
 class _Liquidation:
     """One attempt to meet an overdue margin call by closing the account's positions."""
 
-    def __init__(self, state: State, out: Emitter, call: Call) -> None:
+    def __init__(self, state: State, out: Emitter, call: OpenMarginCall) -> None:
         self._state = state
         self._out = out
         self._call = call
         self._account_id = call.account_id
         self._limits = state.risk.account_limits[call.account_id]
         self._exhausted: set[int] = set()  # instruments whose book did not fill an order
-        self._payoffs: dict[int, Payoff] = {}
+        self._payoffs: dict[int, ExpiryPayoff] = {}
 
     def run(self) -> None:
         """Make one pass: single positions, then assets in spot pairs, then hedged groups."""
@@ -116,12 +121,12 @@ class _Liquidation:
             is_position = not listing.instrument.base_asset
             if is_position and self._is_tradable(listing) and self._is_deficient():
                 self._close_alone(listing, listings)
-        for pair, qty in conversions(self._state, self._call):
+        for pair, qty in asset_conversions(self._state, self._call):
             if self._is_tradable(pair) and self._is_deficient():
                 self._convert(pair, qty)
         groups = defaultdict(list)
         for listing in listings:
-            groups[group_of(listing)].append(listing)
+            groups[risk_group_of(listing)].append(listing)
         for group in groups.values():
             self._close_group(group)
 
@@ -137,9 +142,9 @@ class _Liquidation:
             self._close_together(self._positions_in(group))
 
     def _figures(self) -> _MarginFigures:
-        pool = collateral(self._state, self._account_id, self._call.currency)
+        pool = value_collateral(self._state, self._account_id, self._call.currency)
         required = pool.maintenance(self._limits)
-        return _MarginFigures(pool.equity, required, required + share(required, BUFFER_BP))
+        return _MarginFigures(pool.equity, required, required + bp_rounded_up(required, BUFFER_BP))
 
     def _is_deficient(self) -> bool:
         figures = self._figures()
@@ -152,9 +157,9 @@ class _Liquidation:
 
     def _saving(self, closed: list[tuple[Listing, int]]) -> int:
         """By how much closing these signed quantities at their marks would narrow the gap."""
-        trades = [(listing, -qty, quoted_mark(listing)) for listing, qty in closed]
+        trades = [(listing, -qty, valuation_price(listing)) for listing, qty in closed]
         gap = self._gap()
-        with supposing(self._state, self._account_id, trades):
+        with assume_trades(self._state, self._account_id, trades):
             return gap - self._gap()
 
     def _position(self, listing: Listing) -> int:
@@ -191,7 +196,7 @@ class _Liquidation:
         by_id = {}
         for instrument_id in state.positions.get(self._account_id, {}):
             listing = state.listings[instrument_id]
-            if not is_called(state, self._call, listing):
+            if not is_under_margin_call(state, self._call, listing):
                 continue
             by_id[instrument_id] = listing
             underlying = listing.underlying
@@ -204,9 +209,9 @@ class _Liquidation:
 
     def _margin_of(self, listing: Listing) -> int:
         leg = leg_of(self._state, self._account_id, listing)
-        return margin_of(self._limits, leg, Level.MAINTENANCE)
+        return margin_of(self._limits, leg, MarginLevel.MAINTENANCE)
 
-    def _payoffs_of(self, listings: list[Listing]) -> dict[int, Payoff]:
+    def _payoffs_of(self, listings: list[Listing]) -> dict[int, ExpiryPayoff]:
         """The shared payoff of each instrument that has the same underlying as another, by id."""
         by_underlying = defaultdict(list)
         for listing in listings:
@@ -215,8 +220,8 @@ class _Liquidation:
         payoffs = {}
         for underlying_id, members in by_underlying.items():
             underlying = self._state.listings[underlying_id]
-            if len(members) > 1 and quoted_mark(underlying):
-                payoff = Payoff(underlying, self._positions_in(members))
+            if len(members) > 1 and valuation_price(underlying):
+                payoff = ExpiryPayoff(underlying, self._positions_in(members))
                 for member in members:
                     payoffs[member.instrument.instrument_id] = payoff
         return payoffs
@@ -234,12 +239,12 @@ class _Liquidation:
             net_position = sum(
                 self._position(contract)
                 for contract in listings
-                if contract.is_future and group_of(contract) == group_of(listing)
+                if contract.is_future and risk_group_of(contract) == risk_group_of(listing)
             )
             position = sign * min(abs(position), max(sign * net_position, 0))
         qty = self._closable(listing, position) if position else 0
         saving = self._saving([(listing, sign * qty)]) if qty else 0
-        if not quoted_mark(listing):  # without a mark the order cannot be sized
+        if not valuation_price(listing):  # without a mark the order cannot be sized
             self._close(listing, sign * qty)
         elif saving > 0:
             needed_qty = _round_up_to_lots(listing, _parts_needed(qty, self._gap(), saving))
@@ -252,8 +257,8 @@ class _Liquidation:
         """
         instrument = pair.instrument
         qty = self._closable(pair, max(min(position, POSITION_MAX), -POSITION_MAX))
-        quote_amount = qty * quoted_mark(pair) * pair.scale
-        value = to_root(quote_amount, rate_of(self._state, instrument.currency))
+        quote_amount = qty * valuation_price(pair) * pair.scale
+        value = to_root(quote_amount, asset_rate(self._state, instrument.currency))
         _, saving_bp = self._limits.margins_bp()
         if position > 0:
             saving_bp += instrument.haircut_bp
@@ -278,7 +283,7 @@ class _Liquidation:
         for listing, qty in one_part:
             side = Side.SELL.value if qty > 0 else Side.BUY.value
             order_qty = forced_qty(listing, qty * parts_to_close)
-            limit = reach_of_forced(listing, side)
+            limit = forced_order_limit(listing, side)
             available_qty = market_cost(listing, side, limit, order_qty).qty
             parts_to_close = min(parts_to_close, available_qty // abs(qty))
         # The risks go first, and their hedges follow only as far as they were closed.
@@ -316,7 +321,7 @@ class _Liquidation:
                 currency=self._call.currency,
             )
         )
-        closed_qty = force(state, out, self._account_id, listing, sign * qty)
+        closed_qty = send_forced_order(state, out, self._account_id, listing, sign * qty)
         if closed_qty < qty:
             self._exhausted.add(instrument_id)
         if payoff := self._payoffs.get(instrument_id):

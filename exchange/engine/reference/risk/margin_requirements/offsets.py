@@ -17,39 +17,44 @@ from dataclasses import dataclass
 from itertools import groupby
 
 from exchange.engine.reference.risk.margin_requirements.portfolio_margin import portfolio_margin
-from exchange.engine.reference.risk.margin_requirements.requirements import (
-    Leg,
-    Level,
-    naked_price,
-    outright,
+from exchange.engine.reference.risk.margin_requirements.position_margin import (
+    MarginLeg,
+    MarginLevel,
+    naked_option_margin,
+    outright_margin,
     own_margin,
 )
-from exchange.engine.reference.risk.prices.marks import extra_price, intrinsic, quoted_mark, spot_of
+from exchange.engine.reference.risk.prices.marks import (
+    extra_price,
+    intrinsic_value,
+    spot_of,
+    valuation_price,
+)
 from exchange.engine.reference.state import Listing, State
 from exchange.model.money.risk import POSITION_MAX, AccountFlag, AccountLimits
 from exchange.model.units import QTY_DECIMALS_MAX
 
-LegOf = Callable[[Listing], Leg]
+LegOf = Callable[[Listing], MarginLeg]
 """Looks up an account's position and open orders in an instrument."""
 
 _CoverUsed = dict[tuple[int, bool], int]
 """The weight of each instrument that already covers options, by id and whether they are calls."""
 
 
-def group_of(listing: Listing) -> int:
+def risk_group_of(listing: Listing) -> int:
     """The id of the underlying or spread group root that names an instrument's risk group."""
     root = listing.underlying or listing
     return root.margin.spread_group_id or root.instrument.instrument_id
 
 
-def grouped(legs: Iterable[Leg]) -> dict[int, list[Leg]]:
+def legs_by_risk_group(legs: Iterable[MarginLeg]) -> dict[int, list[MarginLeg]]:
     groups = defaultdict(list)
     for leg in legs:
-        groups[group_of(leg.listing)].append(leg)
+        groups[risk_group_of(leg.listing)].append(leg)
     return groups
 
 
-def weight_of(listing: Listing) -> int:
+def underlying_weight(listing: Listing) -> int:
     """How much of the underlying one base unit stands for, in 1e-9 of a share, rounded up."""
     instrument = listing.instrument
     split = listing.option_state
@@ -58,15 +63,15 @@ def weight_of(listing: Listing) -> int:
     return -(-weight * split.split_num // split.split_den)
 
 
-def weight_in(option: Listing, share: Listing) -> int:
+def delivery_weight(option: Listing, share: Listing) -> int:
     """How much of a share one base unit of an option delivers, in 1e-9 of a share."""
     if share is option.underlying:
-        return weight_of(option)
-    return sum(qty for extra, qty in option.extras if extra is share) * weight_of(share)
+        return underlying_weight(option)
+    return sum(qty for extra, qty in option.extras if extra is share) * underlying_weight(share)
 
 
-def relief(
-    state: State, limits: AccountLimits, legs: list[Leg], leg_of: LegOf, level: Level
+def margin_offset(
+    state: State, limits: AccountLimits, legs: list[MarginLeg], leg_of: LegOf, level: MarginLevel
 ) -> int:
     """By how much the margin of one risk group is less than the sum over its legs."""
     all_series = _option_series(legs, level)
@@ -74,12 +79,12 @@ def relief(
     saving = 0
     for cover in _match_cover(all_series, leg_of, level, cover_used):
         option = cover.series.leg.listing
-        saving += cover.qty * naked_price(limits, option, level) * option.scale
+        saving += cover.qty * naked_option_margin(limits, option, level) * option.scale
         saving += cover.position_qty * _cover_credit(limits, cover.series, level)
     all_series.sort(key=lambda series: series.contract)
     for _, same_contract in groupby(all_series, key=lambda series: series.contract):
         saving += _pairing_saving(limits, list(same_contract), level)
-    root = state.listings[group_of(legs[0].listing)]
+    root = state.listings[risk_group_of(legs[0].listing)]
     saving += _calendar_saving(limits, root, legs, cover_used, level)
     if limits.flags & AccountFlag.PORTFOLIO_MARGIN:
         group_margin = portfolio_margin(legs, root.margin.scan_bp, level)
@@ -89,10 +94,12 @@ def relief(
     return saving
 
 
-def uncovered_calls(legs: list[Leg], leg_of: LegOf) -> int:
+def uncovered_call_value(legs: list[MarginLeg], leg_of: LegOf) -> int:
     """The cost of the cover that a cash account's short calls lack, at least at their strikes."""
-    calls = [series for series in _option_series(legs, Level.INITIAL) if series.leg.listing.is_call]
-    _match_cover(calls, leg_of, Level.INITIAL, defaultdict(int))
+    calls = [
+        series for series in _option_series(legs, MarginLevel.INITIAL) if series.leg.listing.is_call
+    ]
+    _match_cover(calls, leg_of, MarginLevel.INITIAL, defaultdict(int))
     return sum(
         call.short_qty * max(spot_of(call.leg.listing) or 0, call.strike) * call.leg.listing.scale
         for call in calls
@@ -109,7 +116,7 @@ class _OptionSeries:
             so none is credited for them.
     """
 
-    leg: Leg
+    leg: MarginLeg
     short_qty: int
     long_qty: int
     strike: int
@@ -161,7 +168,7 @@ def _positive_part(qty: int) -> int:
     return max(min(qty, POSITION_MAX), 0)
 
 
-def _option_series(legs: list[Leg], level: Level) -> list[_OptionSeries]:
+def _option_series(legs: list[MarginLeg], level: MarginLevel) -> list[_OptionSeries]:
     """The legs in active options, latest expiry first, and then furthest in the money."""
     all_series = []
     for leg in legs:
@@ -180,7 +187,7 @@ def _option_series(legs: list[Leg], level: Level) -> list[_OptionSeries]:
 
 
 def _match_cover(
-    all_series: list[_OptionSeries], leg_of: LegOf, level: Level, cover_used: _CoverUsed
+    all_series: list[_OptionSeries], leg_of: LegOf, level: MarginLevel, cover_used: _CoverUsed
 ) -> list[_CoveredShort]:
     """Cover short calls with a long underlying, and short puts with a short one.
 
@@ -195,27 +202,29 @@ def _match_cover(
         qty = series.short_qty
         for share in option.delivered:
             low, high = leg_of(share).range_at(level)
-            spare_weight = _positive_part(low if option.is_call else -high) * weight_of(share)
+            spare_weight = _positive_part(low if option.is_call else -high) * underlying_weight(
+                share
+            )
             spare_weight -= cover_used[share.instrument.instrument_id, option.is_call]
             if share is not option.underlying:
                 spare_weight -= _needed_elsewhere(option, share, leg_of, level)
-            qty = min(qty, max(spare_weight, 0) // weight_in(option, share))
+            qty = min(qty, max(spare_weight, 0) // delivery_weight(option, share))
         for share in option.delivered:
-            weight = qty * weight_in(option, share)
+            weight = qty * delivery_weight(option, share)
             cover_used[share.instrument.instrument_id, option.is_call] += weight
         position_qty = series.match(qty)
         covered.append(_CoveredShort(series, qty, position_qty))
     return covered
 
 
-def _needed_elsewhere(option: Listing, share: Listing, leg_of: LegOf, level: Level) -> int:
+def _needed_elsewhere(option: Listing, share: Listing, leg_of: LegOf, level: MarginLevel) -> int:
     """The weight of a further share that goes first to the short options of other risk groups."""
     weight = 0
     for other in share.options.values():
         is_same_type = other.is_active and other.is_call == option.is_call
-        if is_same_type and group_of(other) != group_of(option):
+        if is_same_type and risk_group_of(other) != risk_group_of(option):
             lowest_position, _ = leg_of(other).range_at(level)
-            weight += _positive_part(-lowest_position) * weight_in(other, share)
+            weight += _positive_part(-lowest_position) * delivery_weight(other, share)
     return weight
 
 
@@ -226,7 +235,7 @@ def _can_cover(underlying: Listing, option: Listing) -> bool:
     return is_position and instrument.currency == option.instrument.currency
 
 
-def _cover_credit(limits: AccountLimits, series: _OptionSeries, level: Level) -> int:
+def _cover_credit(limits: AccountLimits, series: _OptionSeries, level: MarginLevel) -> int:
     """What one written option takes off the margin of its cover.
 
     That is its time value, and for a call the margin on the cover's value above the strike.
@@ -235,25 +244,29 @@ def _cover_credit(limits: AccountLimits, series: _OptionSeries, level: Level) ->
     spot = spot_of(option) or 0
     scale = option.scale
     # Split the spot among the delivered shares. The underlying is first, and gets the remainder.
-    prices = [extra_price(option, share, qty, quoted_mark(share)) for share, qty in option.extras]
+    prices = [
+        extra_price(option, share, qty, valuation_price(share)) for share, qty in option.extras
+    ]
     prices.insert(0, max(spot - sum(prices), 0))
 
     def cover_margin_at(total_price: int) -> int:
         margin = 0
         for share, price in zip(option.delivered, prices, strict=True):
-            qty = weight_in(option, share) // weight_of(share)
+            qty = delivery_weight(option, share) // underlying_weight(share)
             value = price * total_price // (spot or 1) * scale
-            margin += outright(limits, share, level, value, qty)
+            margin += outright_margin(limits, share, level, value, qty)
         return margin
 
     cover_margin = cover_margin_at(spot)
-    credit = max(series.leg.mark - intrinsic(option, spot), 0) * scale
+    credit = max(series.leg.mark - intrinsic_value(option, spot), 0) * scale
     if option.is_call:
         credit += cover_margin - cover_margin_at(min(spot, series.strike))
     return min(credit, cover_margin)
 
 
-def _pairing_saving(limits: AccountLimits, all_series: list[_OptionSeries], level: Level) -> int:
+def _pairing_saving(
+    limits: AccountLimits, all_series: list[_OptionSeries], level: MarginLevel
+) -> int:
     """What options of one contract save, in pairs or as one spread, whichever is more."""
     calls = [series for series in all_series if series.strike > 0]
     puts = [series for series in all_series if series.strike < 0]
@@ -264,7 +277,9 @@ def _pairing_saving(limits: AccountLimits, all_series: list[_OptionSeries], leve
     return max(in_pairs, as_one_spread) * all_series[0].leg.listing.scale
 
 
-def _one_spread_saving(limits: AccountLimits, all_series: list[_OptionSeries], level: Level) -> int:
+def _one_spread_saving(
+    limits: AccountLimits, all_series: list[_OptionSeries], level: MarginLevel
+) -> int:
     """What the legs save if together they need only their greatest loss, as a butterfly or condor.
 
     That requires a long of the same type, which expires no earlier, for every short. The premium of
@@ -294,14 +309,16 @@ def _one_spread_saving(limits: AccountLimits, all_series: list[_OptionSeries], l
         slope += series.long_qty - series.short_qty
     naked_margin = long_value = premium = 0
     for series in all_series:
-        naked_margin += series.short_qty * naked_price(limits, series.leg.listing, level)
+        naked_margin += series.short_qty * naked_option_margin(limits, series.leg.listing, level)
         long_value += series.long_qty * series.leg.mark
         premium += series.position_qty * series.leg.mark
     greatest_loss = max(long_value - premium - worst_payoff, 0)
     return naked_margin + long_value - greatest_loss
 
 
-def _spread_saving(limits: AccountLimits, all_series: list[_OptionSeries], level: Level) -> int:
+def _spread_saving(
+    limits: AccountLimits, all_series: list[_OptionSeries], level: MarginLevel
+) -> int:
     """What spreads save among options of one type.
 
     Each short is matched with a long that expires no earlier. It takes the nearest strike that is
@@ -319,7 +336,7 @@ def _spread_saving(limits: AccountLimits, all_series: list[_OptionSeries], level
             index = max(bisect_right(eligible, short.strike, key=lambda long: long.strike) - 1, 0)
             long = eligible[index]
             width = max(long.strike - short.strike, 0)
-            naked_margin = naked_price(limits, option, level)
+            naked_margin = naked_option_margin(limits, option, level)
             unit_saving = naked_margin - max(width - short.leg.mark, -long.leg.mark)
             if unit_saving <= 0:
                 break
@@ -334,7 +351,7 @@ def _spread_saving(limits: AccountLimits, all_series: list[_OptionSeries], level
 
 
 def _straddle_saving(
-    limits: AccountLimits, calls: list[_OptionSeries], puts: list[_OptionSeries], level: Level
+    limits: AccountLimits, calls: list[_OptionSeries], puts: list[_OptionSeries], level: MarginLevel
 ) -> int:
     """What short straddles and strangles save.
 
@@ -345,8 +362,8 @@ def _straddle_saving(
     for call in calls:
         while call.short_qty and short_puts:
             put = short_puts[0]
-            call_margin = naked_price(limits, call.leg.listing, level)
-            put_margin = naked_price(limits, put.leg.listing, level)
+            call_margin = naked_option_margin(limits, call.leg.listing, level)
+            put_margin = naked_option_margin(limits, put.leg.listing, level)
             _, unit_saving = min(
                 (call_margin + call.leg.mark, call_margin), (put_margin + put.leg.mark, put_margin)
             )
@@ -365,7 +382,11 @@ def _straddle_saving(
 
 
 def _calendar_saving(
-    limits: AccountLimits, root: Listing, legs: list[Leg], cover_used: _CoverUsed, level: Level
+    limits: AccountLimits,
+    root: Listing,
+    legs: list[MarginLeg],
+    cover_used: _CoverUsed,
+    level: MarginLevel,
 ) -> int:
     """What calendar spreads save among the futures of one product.
 
@@ -373,7 +394,7 @@ def _calendar_saving(
     cover options are left out.
     """
     terms = root.margin
-    is_initial = level == Level.INITIAL
+    is_initial = level == MarginLevel.INITIAL
     charge = terms.spread_initial_amount if is_initial else terms.spread_maintenance_amount
     if not charge:
         return 0
@@ -386,14 +407,14 @@ def _calendar_saving(
         if not is_priced_future or not _has_same_size(listing, root):
             continue
         instrument_id = listing.instrument.instrument_id
-        weight = weight_of(listing)
+        weight = underlying_weight(listing)
         call_cover_qty = -(-cover_used[instrument_id, True] // weight)
         put_cover_qty = -(-cover_used[instrument_id, False] // weight)
         cover_position = call_cover_qty - put_cover_qty
         low, high = leg.range_at(level)
         low = max(min(low - cover_position, POSITION_MAX), -POSITION_MAX)
         high = max(min(high - cover_position, POSITION_MAX), -POSITION_MAX)
-        unit_margin = outright(limits, listing, level, leg.at_mark(1), 1)
+        unit_margin = outright_margin(limits, listing, level, leg.at_mark(1), 1)
         separate_margin += unit_margin * max(-low, high)
         after_sells.append((low, unit_margin))
         after_buys.append((high, unit_margin))

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from exchange.engine.reference.risk.margin_requirements.requirements import (
-    Leg,
-    Level,
+from exchange.engine.reference.risk.margin_requirements.position_margin import (
+    MarginLeg,
+    MarginLevel,
+    bp_rounded_up,
     buy_slippage,
     sell_slippage,
-    share,
 )
 from exchange.engine.reference.risk.prices.marks import (
     closing_range,
     extras_price,
-    intrinsic,
+    intrinsic_value,
     spot_of,
 )
 from exchange.model.money.margin import SCENARIO_FIFTHS, ScenarioPrice
@@ -24,7 +24,7 @@ CONTRACT_MINIMUM = (3, 8)
 """An option's minimum margin as a fraction: 0.375 of the currency per unit of the underlying."""
 
 
-def portfolio_margin(legs: list[Leg], scan_bp: int, level: Level) -> int | None:
+def portfolio_margin(legs: list[MarginLeg], scan_bp: int, level: MarginLevel) -> int | None:
     """A risk group's portfolio margin; None without `scan_bp` or if a leg lacks scenario prices."""
     legs = [leg for leg in legs if leg.range_at(level) != (0, 0)]
     if not scan_bp or not all(_has_scenario_prices(leg, level) for leg in legs):
@@ -43,31 +43,33 @@ def portfolio_margin(legs: list[Leg], scan_bp: int, level: Level) -> int | None:
             minimum += max(-low * short_minimum, high * long_minimum) * leg.listing.scale
             # The grid moves its further shares with the underlying, but they can go the other way.
             extras_value = max(-low, high) * extras_price(leg.listing) * leg.listing.scale
-            extras_margin += share(extras_value, 2 * scan_bp)
+            extras_margin += bp_rounded_up(extras_value, 2 * scan_bp)
     margin = max(*losses, minimum) + extras_margin
-    if level == Level.MAINTENANCE:
+    if level == MarginLevel.MAINTENANCE:
         return margin
-    return share(margin, INITIAL_BP) + sum(map(_slippage, legs))
+    return bp_rounded_up(margin, INITIAL_BP) + sum(map(_slippage, legs))
 
 
-def _scenarios(leg: Leg, level: Level = Level.MAINTENANCE) -> tuple[ScenarioPrice, ...]:
+def _scenarios(
+    leg: MarginLeg, level: MarginLevel = MarginLevel.MAINTENANCE
+) -> tuple[ScenarioPrice, ...]:
     """An option's scenario prices.
 
     Lapsed ones count for maintenance margin only: they admit no new risk, but their lapse must not
     cause a margin call.
     """
-    lapsed = leg.listing.guard.scenarios if level == Level.MAINTENANCE else ()
+    lapsed = leg.listing.guard.scenarios if level == MarginLevel.MAINTENANCE else ()
     return leg.listing.supplied.mark.scenarios or lapsed
 
 
-def _has_scenario_prices(leg: Leg, level: Level) -> bool:
+def _has_scenario_prices(leg: MarginLeg, level: MarginLevel) -> bool:
     listing = leg.listing
     if not leg.mark or not listing.is_active:
         return False
     return not listing.underlying or bool(_scenarios(leg, level) and spot_of(listing))
 
 
-def _scenario_gain(leg: Leg, scenario: int, move_fifths_bp: int) -> int:
+def _scenario_gain(leg: MarginLeg, scenario: int, move_fifths_bp: int) -> int:
     """The change of a leg's price in one scenario. The move is in fifths of a basis point."""
     listing = leg.listing
     if not listing.underlying:
@@ -75,10 +77,10 @@ def _scenario_gain(leg: Leg, scenario: int, move_fifths_bp: int) -> int:
         return price * move_fifths_bp // (5 * BASIS_POINTS)
     spot = spot_of(listing) or 0
     moved_spot = spot + spot * move_fifths_bp // (5 * BASIS_POINTS)
-    return max(_scenarios(leg)[scenario].price, intrinsic(listing, moved_spot)) - leg.mark
+    return max(_scenarios(leg)[scenario].price, intrinsic_value(listing, moved_spot)) - leg.mark
 
 
-def _slippage(leg: Leg) -> int:
+def _slippage(leg: MarginLeg) -> int:
     """What a leg's open orders would lose against the mark.
 
     Long options are collateral under portfolio margin, so selling one too cheaply needs margin too.

@@ -1,6 +1,6 @@
 """Pre-trade risk checks (R8) of new orders and replaces. `validation.py` sets their order.
 
-An account without limits passes all of them. The input of checks 9 to 13, `Ask`,
+An account without limits passes all of them. The input of checks 9 to 13, `RiskRequest`,
 says what an order would add to its account's open orders. If it adds nothing, as a replace that
 only reduces does, it passes them. The checks, by their numbers in R8:
 
@@ -29,42 +29,48 @@ from exchange.engine.reference.accounts.commissions import commission_reserve
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.fences.orders import awaited_by_order
 from exchange.engine.reference.orders.identity import linked_order
-from exchange.engine.reference.risk.account_limits.family_limits import (
-    above_family_position,
-    above_side_limit,
-    is_above_main_qty,
+from exchange.engine.reference.risk.account_limits.limits_in_force import position_limit
+from exchange.engine.reference.risk.account_limits.order_rate import is_rate_exceeded
+from exchange.engine.reference.risk.account_limits.restricted_list import is_restricted
+from exchange.engine.reference.risk.account_limits.sub_account_limits import (
+    exceeds_main_order_qty,
+    family_position_breach,
+    hedge_side_breach,
     is_over_family_credit,
 )
-from exchange.engine.reference.risk.account_limits.limits_in_force import position_limit
-from exchange.engine.reference.risk.account_limits.rate import is_rate_exceeded
-from exchange.engine.reference.risk.account_limits.restrict import is_restricted
-from exchange.engine.reference.risk.account_value.collateral import collateral, owes_elsewhere
+from exchange.engine.reference.risk.account_value.collateral import (
+    has_deficit_elsewhere,
+    value_collateral,
+)
 from exchange.engine.reference.risk.account_value.valuation import (
-    Change,
-    Worth,
-    appraise,
+    AccountValuation,
+    ExposureChange,
     held_qty,
+    missing_call_cover,
     open_quantities,
-    uncovered,
-    unexited_qty,
+    position_less_reduce_only,
+    value_account,
 )
-from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import would_open
-from exchange.engine.reference.risk.margin_requirements.requirements import (
+from exchange.engine.reference.risk.kill_switches.reduce_only_accounts import reduce_only_breach
+from exchange.engine.reference.risk.margin_requirements.position_margin import (
     UNKNOWN_VALUE,
+    bp_rounded_up,
     counts_slippage,
-    share,
 )
-from exchange.engine.reference.risk.order_checks.doubtful_collateral import refuse_doubtful
-from exchange.engine.reference.risk.order_checks.entry_bands import breaks_collar
 from exchange.engine.reference.risk.order_checks.order_holds import (
     frozen_reason,
     is_frozen,
     is_held,
 )
 from exchange.engine.reference.risk.order_checks.pair_funds import refuse_pair_funds
-from exchange.engine.reference.risk.order_checks.price_protection import judged_at, reach_of
-from exchange.engine.reference.risk.order_checks.shortfall import needs_text
-from exchange.engine.reference.risk.prices.asset_rates import root_of
+from exchange.engine.reference.risk.order_checks.price_protection import (
+    order_protection,
+    risk_check_price,
+)
+from exchange.engine.reference.risk.order_checks.rejection_details import needs_text
+from exchange.engine.reference.risk.order_checks.static_band_and_collar import breaks_collar
+from exchange.engine.reference.risk.order_checks.unconfirmed_prices import refuse_at_worst_prices
+from exchange.engine.reference.risk.prices.asset_rates import root_currency
 from exchange.engine.reference.risk.prices.marks import closing_range
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
@@ -87,7 +93,7 @@ _MARGIN = AccountType.MARGIN.value
 _FUTURE = AssetClass.FUTURE.value
 
 
-class Ask(NamedTuple):
+class RiskRequest(NamedTuple):
     """A new order or replace as the pre-trade checks see it: what it adds to an account's risk.
 
     Attributes:
@@ -102,7 +108,7 @@ class Ask(NamedTuple):
     account_id: int
     listing: Listing
     order_qty: int
-    change: Change
+    change: ExposureChange
     price: int
     is_stop_loss: bool = False
     flags: int = 0
@@ -119,7 +125,7 @@ class Ask(NamedTuple):
         return self.change.qty <= 0 and self.change.value <= 0
 
 
-class Asked(NamedTuple):
+class ReplaceTarget(NamedTuple):
     """The total quantity, price and terms that a replace request would give a live order."""
 
     order_qty: int
@@ -149,7 +155,7 @@ def is_over_account_notional(
     limits = state.risk.account_limits.get(order.account_id)
     if limits is None or not limits.max_order_notional:
         return False
-    worst_price, _ = reach_of(state, listing, order, terms)
+    worst_price, _ = order_protection(state, listing, order, terms)
     return worst_price * order.order_qty * listing.scale > limits.max_order_notional
 
 
@@ -165,7 +171,7 @@ def is_outside_collar(state: State, listing: Listing, order: NewOrder, terms: Or
     return breaks_collar(state, limits, order, price, terms.stop_price)
 
 
-def refuse_exposure(state: State, ask: Ask, *, is_request: bool = True) -> int:
+def refuse_exposure(state: State, ask: RiskRequest, *, is_request: bool = True) -> int:
     """Run checks R8.9 to R8.13. Return the reject reason, or 0 if they pass.
 
     `is_request` is false when the engine extends an order that it has already accepted.
@@ -185,7 +191,7 @@ def refuse_exposure(state: State, ask: Ask, *, is_request: bool = True) -> int:
     return reason
 
 
-def _refuse_fenced(state: State, limits: AccountLimits, request: Ask) -> int:
+def _refuse_fenced(state: State, limits: AccountLimits, request: RiskRequest) -> int:
     """Reject an order of an account that waits for clearing to book an event (R20.3).
 
     Perpetuals are exempt, because they have their own wallets, which no such event touches.
@@ -201,7 +207,7 @@ def _refuse_fenced(state: State, limits: AccountLimits, request: Ask) -> int:
     return R.AWAITS_CLEARING
 
 
-def _refuse_commission(state: State, limits: AccountLimits, request: Ask) -> int:
+def _refuse_commission(state: State, limits: AccountLimits, request: RiskRequest) -> int:
     """Reject a cash account's buy that leaves too little cash for commissions (R20.7).
 
     A buy that lacks cash even without commissions is left to the later checks.
@@ -212,7 +218,7 @@ def _refuse_commission(state: State, limits: AccountLimits, request: Ask) -> int
     commission = commission_reserve(state, request.account_id, currency, request.change)
     if not commission:
         return 0
-    after = appraise(state, request.account_id, currency, request.change)
+    after = value_account(state, request.account_id, currency, request.change)
     free_cash = after.cash - after.reserved - after.owed
     if not 0 <= free_cash < commission or _buys_back(state, request):
         return 0
@@ -222,7 +228,7 @@ def _refuse_commission(state: State, limits: AccountLimits, request: Ask) -> int
     return R.INSUFFICIENT_CASH
 
 
-def _refuse_by_account_status(state: State, limits: AccountLimits, request: Ask) -> int:
+def _refuse_by_account_status(state: State, limits: AccountLimits, request: RiskRequest) -> int:
     """Run the checks that only some accounts have.
 
     Those accounts are frozen (R16.10), reduce-only (R9.6), in a family (R8.14) or in hedge mode
@@ -236,16 +242,18 @@ def _refuse_by_account_status(state: State, limits: AccountLimits, request: Ask)
     sign = 1 if change.side == _BUY else -1
     signed_qty = sign * max(change.qty, 0)
     if request.flags & OrderFlag.REDUCE_ONLY:
-        if account_id in state.risk.reducing:  # its other orders make room after this command
+        if (
+            account_id in state.risk.reduce_only_accounts
+        ):  # its other orders make room after this command
             state.moved.add((account_id, change.instrument_id))
-    elif detail := would_open(state, account_id, listing, signed_qty):
+    elif detail := reduce_only_breach(state, account_id, listing, signed_qty):
         state.perpetuals.refusal = detail
         return R.ACCOUNT_REDUCE_ONLY
-    if signed_qty and is_above_main_qty(state, account_id, listing, request.order_qty):
+    if signed_qty and exceeds_main_order_qty(state, account_id, listing, request.order_qty):
         return R.ABOVE_MAX_ORDER_QTY
-    detail = above_family_position(state, account_id, listing, signed_qty)
+    detail = family_position_breach(state, account_id, listing, signed_qty)
     if not detail:
-        detail = above_side_limit(state, account_id, listing, signed_qty)
+        detail = hedge_side_breach(state, account_id, listing, signed_qty)
     if detail:
         state.perpetuals.refusal = detail
         return R.POSITION_LIMIT_EXCEEDED
@@ -254,41 +262,41 @@ def _refuse_by_account_status(state: State, limits: AccountLimits, request: Ask)
     return 0
 
 
-def _refuse_position_or_funds(state: State, limits: AccountLimits, request: Ask) -> int:
+def _refuse_position_or_funds(state: State, limits: AccountLimits, request: RiskRequest) -> int:
     """Run the position checks, and then value the account for the checks of its funds."""
     for fails_position_check, reject_reason in _POSITION_CHECKS:
         if fails_position_check(state, limits, request):
             return reject_reason
     if request.listing.perpetual:  # R18.6 replaces the checks of funds
         return 0
-    if reason := refuse_doubtful(state, limits, request.change, request.order_qty):
+    if reason := refuse_at_worst_prices(state, limits, request.change, request.order_qty):
         return reason
     if request.listing.instrument.base_asset:
         return refuse_pair_funds(state, limits, request.change)
     currency = request.listing.instrument.currency
-    before = appraise(state, request.account_id, currency)
-    after = appraise(state, request.account_id, currency, request.change)
+    before = value_account(state, request.account_id, currency)
+    after = value_account(state, request.account_id, currency, request.change)
     adds_risk = after.worst > before.worst or _opens(state, request)
     initial_margin = 0
     if limits.account_type == _MARGIN:
         raises_margin = _initial_margin(after, limits) > _initial_margin(before, limits)
         adds_risk = adds_risk or (raises_margin and not request.is_stop_loss)
         # A margin account is checked on its whole pool of assets (R13.3).
-        pool = collateral(state, request.account_id, currency, request.change)
+        pool = value_collateral(state, request.account_id, currency, request.change)
         initial_margin = pool.initial(limits)
         after = after._replace(
             equity=pool.equity, worst=pool.worst, worst_of_one=pool.worst_of_one, fees=pool.fees
         )
-    case = Case(state, limits, request, after, adds_risk, initial_margin)
+    case = FundsCheckInput(state, limits, request, after, adds_risk, initial_margin)
     for fails_funds_check, reject_reason in _FUNDS_CHECKS:
         if fails_funds_check(case):
             return reject_reason
     return 0
 
 
-def _initial_margin(valuation: Worth, limits: AccountLimits) -> int:
+def _initial_margin(valuation: AccountValuation, limits: AccountLimits) -> int:
     initial_bp, _ = limits.margins_bp()
-    return share(valuation.worst - valuation.own.worst, initial_bp) + valuation.own.initial
+    return bp_rounded_up(valuation.worst - valuation.own.worst, initial_bp) + valuation.own.initial
 
 
 def _is_stop_loss(listing: Listing, side: int, price: int, stop_price: int) -> bool:
@@ -304,7 +312,7 @@ def _counts_slippage(state: State, account_id: int, listing: Listing) -> bool:
     return account_id in state.risk.margin_accounts and counts_slippage(listing)
 
 
-def refuse_new(state: State, listing: Listing, order: NewOrder, terms: OrderTerms) -> int:
+def refuse_new_exposure(state: State, listing: Listing, order: NewOrder, terms: OrderTerms) -> int:
     """Run checks R8.9 to R8.13 on a new order. Return the reject reason or 0.
 
     The terms of a trailing stop have its first stop price. A bracket exit passes, because it is
@@ -312,7 +320,7 @@ def refuse_new(state: State, listing: Listing, order: NewOrder, terms: OrderTerm
     """
     if order.account_id not in state.risk.account_limits or terms.parent_cl_ord_id:
         return 0
-    worst_price = reach_of(state, listing, order, terms).worst
+    worst_price = order_protection(state, listing, order, terms).worst
     qty = order.order_qty
     if order.price and _counts_slippage(state, order.account_id, listing):
         worst_price = order.price
@@ -320,10 +328,10 @@ def refuse_new(state: State, listing: Listing, order: NewOrder, terms: OrderTerm
     twin = linked if linked and linked.side == order.side else None
     added_qty, added_notional = added_exposure((qty, worst_price * qty), (0, 0), twin)
     added_value = added_notional * listing.scale if worst_price else UNKNOWN_VALUE
-    change = Change(order.instrument_id, order.side, added_qty, added_value, 1)
-    change = within_position(state, order, twin, change)
+    change = ExposureChange(order.instrument_id, order.side, added_qty, added_value, 1)
+    change = cap_reduce_only(state, order, twin, change)
     is_stop_loss = _is_stop_loss(listing, order.side, order.price, terms.stop_price)
-    request = Ask(
+    request = RiskRequest(
         order.member_id,
         order.account_id,
         listing,
@@ -337,7 +345,11 @@ def refuse_new(state: State, listing: Listing, order: NewOrder, terms: OrderTerm
 
 
 def refuse_replace(
-    state: State, order: Order, asked: Asked, session_id: int, converted: NewOrder | None = None
+    state: State,
+    order: Order,
+    asked: ReplaceTarget,
+    session_id: int,
+    converted: NewOrder | None = None,
 ) -> int:
     """Run checks R8.3, R8.5 to R8.7 and R8.9 to R8.13 on a replace. Return the reason or 0.
 
@@ -364,9 +376,9 @@ def refuse_replace(
         return R.ABOVE_MAX_ORDER_QTY
     has_limit = price and order.ord_type != _PEGGED
     if has_limit:
-        worst_price = judged_at(listing, order.side, price)
+        worst_price = risk_check_price(listing, order.side, price)
     else:
-        worst_price = reach_of(state, listing, converted or order, terms).worst
+        worst_price = order_protection(state, listing, converted or order, terms).worst
     notional = worst_price * order_qty
     is_too_large = 0 < limits.max_order_notional < notional * listing.scale
     if is_too_large and notional > order.reserved_price() * order.order_qty:
@@ -385,10 +397,10 @@ def refuse_replace(
     added_qty, added_notional = added_exposure((open_qty, worst_price * open_qty), before, twin)
     is_unpriced = added_qty > 0 and not worst_price
     added_value = UNKNOWN_VALUE if is_unpriced else added_notional * listing.scale
-    change = Change(order.instrument_id, order.side, added_qty, added_value)
-    change = within_position(state, order, twin, change)
+    change = ExposureChange(order.instrument_id, order.side, added_qty, added_value)
+    change = cap_reduce_only(state, order, twin, change)
     is_stop_loss = _is_stop_loss(listing, order.side, price, terms.stop_price)
-    request = Ask(
+    request = RiskRequest(
         order.member_id,
         order.account_id,
         listing,
@@ -401,7 +413,9 @@ def refuse_replace(
     return refuse_exposure(state, request)
 
 
-def refuse_more(state: State, order: NewOrder | Order, more: tuple[int, int], price: int) -> int:
+def refuse_extension(
+    state: State, order: NewOrder | Order, more: tuple[int, int], price: int
+) -> int:
     """Run checks R8.9 to R8.13 when the engine extends an order up to a price.
 
     `more` is the added quantity and notional, in price units. Return the reject reason or 0.
@@ -409,10 +423,14 @@ def refuse_more(state: State, order: NewOrder | Order, more: tuple[int, int], pr
     listing = state.listings[order.instrument_id]
     qty, notional = more
     is_new = isinstance(order, NewOrder) or order.is_suspended
-    change = Change(order.instrument_id, order.side, qty, notional * listing.scale, int(is_new))
+    change = ExposureChange(
+        order.instrument_id, order.side, qty, notional * listing.scale, int(is_new)
+    )
     stop_price = order.terms.stop_price if isinstance(order, Order) else 0
     is_stop_loss = _is_stop_loss(listing, order.side, order.price, stop_price)
-    request = Ask(order.member_id, order.account_id, listing, qty, change, price, is_stop_loss)
+    request = RiskRequest(
+        order.member_id, order.account_id, listing, qty, change, price, is_stop_loss
+    )
     # No rejection reports this check, so it must not leave a detail behind.
     previous_detail = state.perpetuals.refusal
     reason = refuse_exposure(state, request, is_request=False)
@@ -420,9 +438,9 @@ def refuse_more(state: State, order: NewOrder | Order, more: tuple[int, int], pr
     return reason
 
 
-def within_position(
-    state: State, order: NewOrder | Order, twin: Order | None, change: Change
-) -> Change:
+def cap_reduce_only(
+    state: State, order: NewOrder | Order, twin: Order | None, change: ExposureChange
+) -> ExposureChange:
     """Cap what a reduce-only order adds at the position that other such orders leave.
 
     In hedge mode it adds nothing, because `open_quantities` does not count it.
@@ -432,14 +450,14 @@ def within_position(
         return change
     if state.is_hedged(order.account_id, order.instrument_id):
         return change._replace(qty=0)
-    remaining_qty = unexited_qty(state, order.account_id, order.instrument_id)
+    remaining_qty = position_less_reduce_only(state, order.account_id, order.instrument_id)
     return change._replace(qty=min(change.qty, remaining_qty) - min(remaining_qty, 0))
 
 
-def admit(state: State, listing: Listing, order: Order, command: NewOrder) -> None:
+def reserve_new_order(state: State, listing: Listing, order: Order, command: NewOrder) -> None:
     """Fix an accepted order's protection price if it has no limit, and reserve for it (R8.11)."""
     if not order.price:
-        order.worst_price, order.cap_price = reach_of(state, listing, command)
+        order.worst_price, order.cap_price = order_protection(state, listing, command)
     state.reserve(order)
 
 
@@ -462,7 +480,7 @@ def added_exposure(
     return added_qty, added_notional
 
 
-class Case(NamedTuple):
+class FundsCheckInput(NamedTuple):
     """The input of the pre-trade checks on credit, cash and margin (R8.11 to R8.13).
 
     Attributes:
@@ -474,13 +492,13 @@ class Case(NamedTuple):
 
     state: State
     limits: AccountLimits
-    ask: Ask
-    then: Worth
+    ask: RiskRequest
+    then: AccountValuation
     raises: bool
     initial: int
 
 
-def _is_position_too_large(state: State, limits: AccountLimits, request: Ask) -> bool:
+def _is_position_too_large(state: State, limits: AccountLimits, request: RiskRequest) -> bool:
     if not limits.max_position or request.change.qty <= 0:
         return False
     account_id = request.account_id
@@ -493,7 +511,7 @@ def _is_position_too_large(state: State, limits: AccountLimits, request: Ask) ->
     return worst_position > position_limit(state, limits, request.listing)
 
 
-def _is_impact_too_large(state: State, limits: AccountLimits, request: Ask) -> bool:
+def _is_impact_too_large(state: State, limits: AccountLimits, request: RiskRequest) -> bool:
     """Whether an order exceeds the account's share of the average daily volume (R8.10)."""
     adv_qty = state.risk.adv_qty.get(request.change.instrument_id, 0)
     if not adv_qty or not limits.adv_bp or request.change.qty <= 0:
@@ -501,22 +519,22 @@ def _is_impact_too_large(state: State, limits: AccountLimits, request: Ask) -> b
     return request.order_qty * BASIS_POINTS > adv_qty * limits.adv_bp
 
 
-def _opens_future_for_cash(state: State, limits: AccountLimits, request: Ask) -> bool:
+def _opens_future_for_cash(state: State, limits: AccountLimits, request: RiskRequest) -> bool:
     """Whether a cash account would open a position in a dated future."""
     is_dated_future = _is_future(request) and not request.listing.perpetual
     return limits.account_type == _CASH and is_dated_future and _opens(state, request)
 
 
-def _is_future(request: Ask) -> bool:
+def _is_future(request: RiskRequest) -> bool:
     return request.listing.instrument.asset_class == _FUTURE
 
 
-def _opens(state: State, request: Ask) -> bool:
+def _opens(state: State, request: RiskRequest) -> bool:
     """Whether a request adds quantity that could open or increase a position."""
     return request.change.qty > 0 and _exceeds_position(state, request)
 
 
-def _exceeds_position(state: State, request: Ask) -> bool:
+def _exceeds_position(state: State, request: RiskRequest) -> bool:
     """Whether a request and the open orders of its side exceed the position that they close."""
     account_id = request.account_id
     instrument_id, side, added_qty, _, _ = request.change
@@ -527,30 +545,32 @@ def _exceeds_position(state: State, request: Ask) -> bool:
     return sell_qty + added_qty > position
 
 
-_POSITION_CHECKS: tuple[tuple[Callable[[State, AccountLimits, Ask], bool], R], ...] = (
+_POSITION_CHECKS: tuple[tuple[Callable[[State, AccountLimits, RiskRequest], bool], R], ...] = (
     (_is_position_too_large, R.POSITION_LIMIT_EXCEEDED),
     (_is_impact_too_large, R.MARKET_IMPACT_TOO_LARGE),
     (_opens_future_for_cash, R.ACCOUNT_TYPE_NOT_ALLOWED),
 )
 
 
-def _is_in_margin_call(case: Case) -> bool:
+def _is_in_margin_call(case: FundsCheckInput) -> bool:
     if not case.raises:
         return False
     account_id = case.ask.account_id
-    root = root_of(case.state, case.ask.listing.instrument.currency)
+    root = root_currency(case.state, case.ask.listing.instrument.currency)
     if (account_id, root) in case.state.risk.calls:
         return True
-    return case.limits.account_type == _MARGIN and owes_elsewhere(case.state, account_id, root)
+    return case.limits.account_type == _MARGIN and has_deficit_elsewhere(
+        case.state, account_id, root
+    )
 
 
-def _is_over_credit(case: Case) -> bool:
+def _is_over_credit(case: FundsCheckInput) -> bool:
     # Losses use credit too. Otherwise a colluding account could win the limit again and again.
     used_credit = case.then.worst + max(-case.then.equity, 0)
     return case.raises and 0 < case.limits.credit_limit < used_credit
 
 
-def _lacks_cash(case: Case) -> bool:
+def _lacks_cash(case: FundsCheckInput) -> bool:
     """Whether a cash account cannot pay for a buy, or cannot secure a put that it writes."""
     request = case.ask
     after = case.then
@@ -570,11 +590,11 @@ def _lacks_cash(case: Case) -> bool:
         return request.price > strike or after.reserved - after.secured > after.cash
     # If a bust has left the account owing securities, the cash to buy them back buys nothing else.
     currency = request.listing.instrument.currency
-    has_other_debt = owes_elsewhere(case.state, request.account_id, currency)
+    has_other_debt = has_deficit_elsewhere(case.state, request.account_id, currency)
     return has_other_debt or after.reserved + after.owed > after.cash
 
 
-def _buys_back(state: State, request: Ask) -> bool:
+def _buys_back(state: State, request: RiskRequest) -> bool:
     """Whether a buy and the account's other open buys only cover a short position."""
     account_id = request.account_id
     instrument_id = request.change.instrument_id
@@ -582,7 +602,7 @@ def _buys_back(state: State, request: Ask) -> bool:
     return buy_qty <= -state.position(account_id, instrument_id)
 
 
-def _lacks_securities(case: Case) -> bool:
+def _lacks_securities(case: FundsCheckInput) -> bool:
     """Whether a cash account's sale would be short, or would leave a written call uncovered."""
     if case.limits.account_type != _CASH or case.ask.change.side == _BUY:
         return False
@@ -596,23 +616,25 @@ def _lacks_securities(case: Case) -> bool:
         return True
     else:
         affects_cover = request.change.qty > 0 and bool(listing.options)
-    return affects_cover and uncovered(state, request.account_id, listing, request.change) > 0
+    return (
+        affects_cover and missing_call_cover(state, request.account_id, listing, request.change) > 0
+    )
 
 
-def _lacks_margin(case: Case) -> bool:
+def _lacks_margin(case: FundsCheckInput) -> bool:
     if case.limits.account_type != _MARGIN or not case.raises:
         return False
     return case.then.equity - case.then.fees < case.initial
 
 
-def _is_concentrated(case: Case) -> bool:
+def _is_concentrated(case: FundsCheckInput) -> bool:
     if not case.limits.concentration_bp or not case.raises:
         return False
     allowed = case.then.equity * case.limits.concentration_bp
     return case.then.instrument_exposure * BASIS_POINTS > allowed
 
 
-def _is_over_day_trades(case: Case) -> bool:
+def _is_over_day_trades(case: FundsCheckInput) -> bool:
     if not case.limits.flags & AccountFlag.PATTERN_DAY_TRADER or not case.raises:
         return False
     if case.state.rules_version >= RULES_9 and case.ask.listing.instrument.currency != "USD":
@@ -621,7 +643,7 @@ def _is_over_day_trades(case: Case) -> bool:
     return count >= DAY_TRADES_ALLOWED and case.then.equity < DAY_TRADER_EQUITY_MIN
 
 
-_FUNDS_CHECKS: tuple[tuple[Callable[[Case], bool], R], ...] = (
+_FUNDS_CHECKS: tuple[tuple[Callable[[FundsCheckInput], bool], R], ...] = (
     (_is_in_margin_call, R.ACCOUNT_IN_MARGIN_CALL),
     (_is_over_credit, R.CREDIT_LIMIT_EXCEEDED),
     (_lacks_cash, R.INSUFFICIENT_CASH),

@@ -29,10 +29,10 @@ from typing import NamedTuple
 
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.risk.prices.marks import (
-    anchor_of,
     closing_range,
+    collar_reference,
     protection_price,
-    quoted_mark,
+    valuation_price,
 )
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
@@ -53,7 +53,7 @@ _PEGGED = OrdType.PEGGED.value
 _CONTINUOUS = Phase.CONTINUOUS.value
 
 
-class Reach(NamedTuple):
+class OrderProtection(NamedTuple):
     """The price at which an order is reserved, and the protection price that limits its fills.
 
     Attributes:
@@ -70,13 +70,13 @@ def collar_bp(limits: AccountLimits) -> int:
     return limits.collar_bp or (RETAIL_COLLAR_BP if limits.flags & AccountFlag.RETAIL else 0)
 
 
-def reach_of(
+def order_protection(
     state: State, listing: Listing, order: NewOrder | Order, terms: OrderTerms = NO_TERMS
-) -> Reach:
+) -> OrderProtection:
     """The reserved price and the protection price of an order that is entered now."""
     is_pegged = order.ord_type == _PEGGED
     if order.price and not is_pegged:
-        return Reach(judged_at(listing, order.side, order.price), 0)
+        return OrderProtection(risk_check_price(listing, order.side, order.price), 0)
     is_buy = order.side == _BUY
     limits = state.risk.account_limits.get(order.account_id)
     start_price = _starting_price(listing, order.side)
@@ -86,12 +86,12 @@ def reach_of(
         limits.account_type or limits.credit_limit or collar_bp(limits)
     )
     # An unbounded buy trades past the far touch, which may be one lot, so the mark is a floor.
-    floor = anchor_of(listing) if is_buy else 0
+    floor = collar_reference(listing) if is_buy else 0
     worst = max(start_price, floor) or terms.stop_price
     cap = 0
     if limits is not None and is_bounded and start_price:
         width_bp = collar_bp(limits) or listing.instrument.static_band_bp or MARKET_COLLAR_BP
-        cap = beyond(order.side, start_price, width_bp)
+        cap = collar_limit(order.side, start_price, width_bp)
         if is_buy:
             worst = cap
     if is_pegged and terms.peg_limit:
@@ -100,32 +100,32 @@ def reach_of(
             cap = worst if is_bounded else 0
         else:
             worst = worst or terms.peg_limit
-    return Reach(worst, cap)
+    return OrderProtection(worst, cap)
 
 
-def judged_at(listing: Listing, side: int, price: int) -> int:
+def risk_check_price(listing: Listing, side: int, price: int) -> int:
     """The price at which a limit order is checked: its limit, or for a sale a higher far touch."""
     return price if side == _BUY else max(price, _starting_price(listing, side))
 
 
-def reach_at_release(state: State, listing: Listing, stop: Order) -> Reach:
+def released_stop_protection(state: State, listing: Listing, stop: Order) -> OrderProtection:
     """The prices of a triggered stop without a limit, before its funds are considered."""
-    protection = reach_of(state, listing, stop)
+    protection = order_protection(state, listing, stop)
     limits = state.risk.account_limits.get(stop.account_id)
     collar = collar_bp(limits) if limits is not None else 0
-    reference = anchor_of(listing) if collar else 0
+    reference = collar_reference(listing) if collar else 0
     if not reference:
         return protection
-    cap = beyond(stop.side, reference, collar)
-    return Reach(cap if stop.side == _BUY else reference, cap)
+    cap = collar_limit(stop.side, reference, collar)
+    return OrderProtection(cap if stop.side == _BUY else reference, cap)
 
 
-def reach_of_forced(listing: Listing, side: int) -> int:
+def forced_order_limit(listing: Listing, side: int) -> int:
     """The worst price at which a liquidation order may execute; 0 = there is no mark.
 
     It starts from the mark, because the far touch may be a stub quote.
     """
-    return tighter(side, _liquidation_collar(listing, side), protection_price(listing, side))
+    return tighter_limit(side, _liquidation_collar(listing, side), protection_price(listing, side))
 
 
 def _liquidation_collar(listing: Listing, side: int) -> int:
@@ -134,20 +134,20 @@ def _liquidation_collar(listing: Listing, side: int) -> int:
     if band is not NO_BAND:
         return band.high if side == _BUY else band.low
     is_modelled = listing.underlying or listing.supplied.mark.mark_price
-    mark = quoted_mark(listing) if is_modelled else anchor_of(listing)
+    mark = valuation_price(listing) if is_modelled else collar_reference(listing)
     if listing.underlying:
         distance = closing_range(listing, mark)
         limit = mark + distance if side == _BUY else mark - distance
         return max(min(limit, PRICE_MAX), 1)
-    return beyond(side, mark, MARKET_COLLAR_BP) if mark else 0
+    return collar_limit(side, mark, MARKET_COLLAR_BP) if mark else 0
 
 
-def tighter(side: int, one: int, other: int) -> int:
+def tighter_limit(side: int, one: int, other: int) -> int:
     """The less aggressive of two limit prices, where 0 means no limit."""
     return min(one or other, other or one) if side == _BUY else max(one, other)
 
 
-def beyond(side: int, price: int, bp: int) -> int:
+def collar_limit(side: int, price: int, bp: int) -> int:
     """The most aggressive limit that is at most `bp` basis points through `price`."""
     if side == _BUY:
         return min(price * (BASIS_POINTS + bp) // BASIS_POINTS, PRICE_MAX)
@@ -156,7 +156,7 @@ def beyond(side: int, price: int, bp: int) -> int:
 
 def _starting_price(listing: Listing, side: int) -> int:
     """The far touch in continuous trading, and the mark in other phases. Each backs the other."""
-    mark = anchor_of(listing)
+    mark = collar_reference(listing)
     if mark and listing.phase != _CONTINUOUS:
         return mark
     return listing.book.opposite(side).best_price() or mark

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections import deque
 
-from exchange.engine.reference.risk.prices.marks import quoted_mark
+from exchange.engine.reference.risk.prices.marks import valuation_price
 from exchange.engine.reference.state import AssetLink, Listing, State
 from exchange.model.enums import InstrumentStatus
 from exchange.model.units import CASH_DECIMALS, CASH_SCALE
@@ -56,25 +56,25 @@ def asset_links(state: State) -> dict[str, AssetLink]:
     return links
 
 
-def root_of(state: State, asset: str) -> str:
+def root_currency(state: State, asset: str) -> str:
     """The currency in which an asset's margin is computed: its pool's root, or else itself."""
     link = asset_links(state).get(asset)
     return link.root if link else asset
 
 
-def whole_price(listing: Listing) -> int:
+def display_unit_price(listing: Listing) -> int:
     """The valuation price in cash units per displayed unit; 0 if it is missing or not positive."""
     instrument = listing.instrument
-    mark = max(quoted_mark(listing) - instrument.price_offset, 0)
+    mark = max(valuation_price(listing) - instrument.price_offset, 0)
     return int(mark * 10 ** (CASH_DECIMALS - instrument.price_decimals))
 
 
-def rate_of(state: State, asset: str) -> int:
+def asset_rate(state: State, asset: str) -> int:
     """A pooled asset's exchange rate, in the root's cash units per whole unit; 0 = it has none."""
     links = asset_links(state)
     rate = CASH_SCALE
     while pair := links[asset].pair:
-        price = whole_price(pair)
+        price = display_unit_price(pair)
         is_base = asset == pair.instrument.base_asset
         rate = to_root(price, rate) if is_base else from_root(rate, price)
         if rate > RATE_MAX:
@@ -97,13 +97,13 @@ def _bounded(amount: int) -> int:
     return max(-AMOUNT_MAX, min(amount, AMOUNT_MAX))
 
 
-def in_root(state: State, amount: int, currency: str) -> int:
+def value_in_root(state: State, amount: int, currency: str) -> int:
     """Convert an amount to the currency in which its margin is computed, at the current rate."""
     is_pooled = currency in asset_links(state)
-    return to_root(amount, rate_of(state, currency) if is_pooled else CASH_SCALE)
+    return to_root(amount, asset_rate(state, currency) if is_pooled else CASH_SCALE)
 
 
-def is_valued_by(state: State, asset: str, pair: Listing) -> bool:
+def rate_depends_on(state: State, asset: str, pair: Listing) -> bool:
     """Whether an asset's exchange rate depends on a pair's price."""
     link = asset_links(state).get(asset)
     while link and link.pair and link.pair is not pair:

@@ -8,8 +8,11 @@ from __future__ import annotations
 from itertools import islice
 
 from exchange.engine.reference.risk.account_value.valuation import held_qty
-from exchange.engine.reference.risk.margin_requirements.offsets import weight_in, weight_of
-from exchange.engine.reference.risk.prices.marks import quoted_mark, width_at
+from exchange.engine.reference.risk.margin_requirements.offsets import (
+    delivery_weight,
+    underlying_weight,
+)
+from exchange.engine.reference.risk.prices.marks import protection_width, valuation_price
 from exchange.engine.reference.state import Listing, State
 from exchange.model.money.risk import POSITION_MAX
 from exchange.model.money.valuation import THIN_VOLUME
@@ -28,14 +31,14 @@ def confirming_qty(state: State, listing: Listing) -> int:
             abs(held_qty(state, account_id, listing)) for account_id in state.risk.margin_accounts
         )
     options_weight = sum(
-        open_interest_of(state, option) * weight_in(option, listing)
+        open_interest_of(state, option) * delivery_weight(option, listing)
         for option in listing.options.values()
     )
-    leveraged_qty += options_weight // weight_of(listing)
+    leveraged_qty += options_weight // underlying_weight(listing)
     return -(-min(leveraged_qty, POSITION_MAX) // THIN_VOLUME)
 
 
-def is_confirming(state: State, listing: Listing, volume: int) -> bool:
+def is_confirming_volume(state: State, listing: Listing, volume: int) -> bool:
     """Whether a volume reaches the confirming volume and is more than one lot."""
     return volume > listing.instrument.lot_size and volume >= confirming_qty(state, listing)
 
@@ -50,7 +53,7 @@ def has_depth(listing: Listing, qty: int) -> bool:
     """Whether each side of the book displays `qty` within a protection width of its best price."""
     for side in (listing.book.bids, listing.book.asks):
         best_price = side.best_price()
-        width = width_at(listing, best_price)
+        width = protection_width(listing, best_price)
         levels = islice(side.best_first(), DEPTH_LEVELS_MAX)
         depth = sum(level.qty for level in levels if abs(level.price - best_price) <= width)
         if depth < qty:
@@ -58,10 +61,10 @@ def has_depth(listing: Listing, qty: int) -> bool:
     return True
 
 
-def is_broad(state: State, listing: Listing, price: int, volume: int) -> bool:
+def auction_confirms_price(state: State, listing: Listing, price: int, volume: int) -> bool:
     """Whether an auction has the confirming volume for each protection width that it moved."""
     if volume <= listing.instrument.lot_size or volume < listing.session.rules.min_closing_qty:
         return False
-    confirmed_price = listing.guard.valuation.price or quoted_mark(listing) or price
-    widths = abs(price - confirmed_price) // width_at(listing, min(price, confirmed_price))
+    confirmed_price = listing.guard.valuation.price or valuation_price(listing) or price
+    widths = abs(price - confirmed_price) // protection_width(listing, min(price, confirmed_price))
     return volume >= confirming_qty(state, listing) * max(1, min(widths, WIDTHS_MAX))

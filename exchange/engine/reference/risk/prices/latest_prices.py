@@ -34,7 +34,7 @@ def confirmed_range(listing: Listing) -> tuple[int, int]:
     return mark - spread, min(mark + spread, PRICE_MAX)
 
 
-def weigh_trade(state: State, listing: Listing, price: int, qty: int) -> None:
+def record_price_evidence(state: State, listing: Listing, price: int, qty: int) -> None:
     """Count a trade as evidence for or against the valuation price."""
     low, high = confirmed_range(listing)
     if not high or state.rules_version < RULES_12:
@@ -64,7 +64,7 @@ def weigh_trade(state: State, listing: Listing, price: int, qty: int) -> None:
     discovery.traded_ns = state.now_ns
 
 
-def take_back_far_trade(listing: Listing, price: int, qty: int) -> None:
+def reverse_far_trade(listing: Listing, price: int, qty: int) -> None:
     """Stop counting a busted or corrected trade against the valuation price."""
     low, high = confirmed_range(listing)
     if low <= price <= high:
@@ -96,7 +96,7 @@ def forget_reached_trades(listing: Listing) -> None:
         forget_far_trades(listing)
 
 
-def forget_evidence(listing: Listing) -> None:
+def reset_price_evidence(listing: Listing) -> None:
     """Drop the far trades, the run and the last thin auction, once a price is confirmed."""
     forget_far_trades(listing)
     discovery = listing.discovery
@@ -109,7 +109,7 @@ def former_price(state: State, listing: Listing) -> int:
     return 0 if 0 < discovery.former_until_ns <= state.now_ns else discovery.former_price
 
 
-def time_former_price(state: State, listing: Listing) -> None:
+def update_former_price_expiry(state: State, listing: Listing) -> None:
     """Start or reset the expiry of the pre-auction price after a change of phase or session.
 
     Only unbroken continuous trading in the regular session lets it expire.

@@ -7,7 +7,12 @@ price for valuation, but only time or an external price makes it safe to lend ag
 from __future__ import annotations
 
 from exchange.engine.reference.risk.prices.asset_rates import AMOUNT_MAX, asset_links
-from exchange.engine.reference.risk.prices.marks import intrinsic, quoted_mark, spot_by, width_at
+from exchange.engine.reference.risk.prices.marks import (
+    intrinsic_value,
+    protection_width,
+    spot_with_prices,
+    valuation_price,
+)
 from exchange.engine.reference.state import Listing, State
 from exchange.model.units import DAY_NS
 
@@ -19,7 +24,7 @@ def _lending_price(state: State, listing: Listing) -> int:
     if not (stored_price and guard_price and listing.guard.valuation.protection_bp):
         return guard_price
     days = _days_passed(state, listing)
-    max_move = days * (width_at(listing, stored_price) // 2)
+    max_move = days * (protection_width(listing, stored_price) // 2)
     return max(stored_price - max_move, min(guard_price, stored_price + max_move))
 
 
@@ -42,7 +47,7 @@ def store_lending_price(state: State, listing: Listing) -> None:
 def _lending_price_beyond_width(state: State, listing: Listing) -> int:
     price = _lending_price(state, listing)
     distance = abs(listing.guard.valuation.price - price)
-    return price if distance and distance > width_at(listing, price) else 0
+    return price if distance and distance > protection_width(listing, price) else 0
 
 
 def far_lending_price(state: State, listing: Listing) -> int:
@@ -57,10 +62,12 @@ def far_lending_price(state: State, listing: Listing) -> int:
     if listing.underlying is None:
         return price
     if any(far_lending_price(state, share) for share in listing.delivered):
-        spot = spot_by(listing, lambda share: far_lending_price(state, share) or quoted_mark(share))
+        spot = spot_with_prices(
+            listing, lambda share: far_lending_price(state, share) or valuation_price(share)
+        )
         if spot is not None:
-            price = max(price, intrinsic(listing, spot))
-    return price if price > quoted_mark(listing) else 0
+            price = max(price, intrinsic_value(listing, spot))
+    return price if price > valuation_price(listing) else 0
 
 
 class RateRange:
@@ -78,7 +85,7 @@ class RateRange:
         self._ratios: list[tuple[int, int]] = []
         while (link := asset_links(state).get(asset)) and link.pair:
             lending_price = far_lending_price(state, link.pair)
-            mark = quoted_mark(link.pair)
+            mark = valuation_price(link.pair)
             if lending_price and mark and link.pair is not skipped:
                 self.cause = self.cause or link.pair
                 is_base = asset == link.pair.instrument.base_asset

@@ -25,14 +25,14 @@ from exchange.model.units import PRICE_MAX
 _CONTINUOUS = Phase.CONTINUOUS.value
 
 
-def mark_of(listing: Listing) -> int:
+def last_or_reference_price(listing: Listing) -> int:
     """Today's last price, or else the reference price, or else an earlier last price; 0 = none."""
     last_price = listing.last_price
     reference_price = listing.instrument.reference_price
     return last_price if listing.session.has_traded or not reference_price else reference_price
 
 
-def anchor_of(listing: Listing) -> int:
+def collar_reference(listing: Listing) -> int:
     """The price from which an account's collar is measured (R8.7).
 
     It is the valuation price of a perpetual, and of anything but an option that has a guard price
@@ -42,11 +42,11 @@ def anchor_of(listing: Listing) -> int:
     is_supplied = guard.supplied_ns and listing.supplied.mark.mark_price
     has_managed_price = listing.perpetual or guard.valuation.price or is_supplied
     if has_managed_price and not listing.underlying:
-        return quoted_mark(listing) or mark_of(listing)
-    return mark_of(listing)
+        return valuation_price(listing) or last_or_reference_price(listing)
+    return last_or_reference_price(listing)
 
 
-def quoted_mark(listing: Listing) -> int:
+def valuation_price(listing: Listing) -> int:
     """The price at which positions are valued (R19.1); 0 = there is none."""
     if listing.perpetual:
         return listing.contract.mark
@@ -55,14 +55,14 @@ def quoted_mark(listing: Listing) -> int:
         return supplied_mark or listing.guard.valuation.held(_mark_within_quotes(listing))
     spot = spot_of(listing)
     price = supplied_mark or listing.guard.valuation.held(_option_quote(listing, spot))
-    return price if spot is None else max(price, intrinsic(listing, spot))
+    return price if spot is None else max(price, intrinsic_value(listing, spot))
 
 
-def source_of(listing: Listing) -> tuple[int, int]:
+def valuation_source(listing: Listing) -> tuple[int, int]:
     """The `PriceSource` of the valuation price, and when it last gave a price; 0 = unknown."""
     guard = listing.guard
     supplied = listing.supplied.mark
-    price = quoted_mark(listing)
+    price = valuation_price(listing)
     if not price:
         return 0, 0
     if listing.perpetual:
@@ -73,7 +73,10 @@ def source_of(listing: Listing) -> tuple[int, int]:
     if guard.supplied_ns and 0 < guard.valuation.low == guard.valuation.high:
         return PriceSource.LAPSED.value, guard.supplied_ns
     traded_ns = listing.session.late[-1].minute * MINUTE_NS if listing.session.late else 0
-    if price != mark_of(listing) and price in {guard.valuation.low, guard.valuation.high}:
+    if price != last_or_reference_price(listing) and price in {
+        guard.valuation.low,
+        guard.valuation.high,
+    }:
         if supplied.index_price:
             return PriceSource.INDEX.value, guard.supplied_ns
         return PriceSource.GUARD.value, traded_ns
@@ -82,7 +85,7 @@ def source_of(listing: Listing) -> tuple[int, int]:
     return source.value, traded_ns
 
 
-def width_at(listing: Listing, price: int) -> int:
+def protection_width(listing: Listing, price: int) -> int:
     """The protection width at a price (R19.1). Options move further, and cheap ones most."""
     instrument = listing.instrument
     protection_bp = listing.guard.valuation.protection_bp or PROTECTION_BP
@@ -91,9 +94,9 @@ def width_at(listing: Listing, price: int) -> int:
     return min(width, PRICE_MAX)
 
 
-def width_around(listing: Listing, price: int) -> Band:
+def protection_range(listing: Listing, price: int) -> Band:
     """The band of valid prices within one protection width of a price."""
-    width = width_at(listing, price)
+    width = protection_width(listing, price)
     return Band(max(price - width, 1), min(price + width, PRICE_MAX))
 
 
@@ -101,10 +104,10 @@ def protection_price(listing: Listing, side: int) -> int:
     """The worst price, on a tick, at which an incoming order may trade (R19.3); 0 = any."""
     if not listing.guard.valuation.protection_bp:
         return 0
-    price = quoted_mark(listing)
+    price = valuation_price(listing)
     if not price:
         return 0
-    width = width_at(listing, price)
+    width = protection_width(listing, price)
     tick = listing.instrument.tick_size
     if side == Side.BUY:
         limit = min(price + width, PRICE_MAX) // tick * tick
@@ -115,7 +118,7 @@ def protection_price(listing: Listing, side: int) -> int:
 
 def _mark_within_quotes(listing: Listing) -> int:
     """The last or reference price, moved towards the quotes as far as traded prices support."""
-    mark = mark_of(listing)
+    mark = last_or_reference_price(listing)
     if not mark or listing.phase != _CONTINUOUS:
         return mark
     bid, _, ask, _ = listing.book.shown()
@@ -135,7 +138,7 @@ def _option_quote(option: Listing, spot: int | None) -> int:
     counts only as far as the underlying has moved against the option today. Otherwise a writer
     could withdraw the time value of all its contracts by offering one.
     """
-    price = option.option_state.kept_quote or mark_of(option)
+    price = option.option_state.kept_quote or last_or_reference_price(option)
     if option.phase != _CONTINUOUS:
         return price
     bid, _, ask, _ = option.book.shown()
@@ -149,36 +152,36 @@ def _option_quote(option: Listing, spot: int | None) -> int:
 
 def _adverse_move(option: Listing, spot: int | None) -> int:
     """How far the underlying has moved against an option since its reference price."""
-    previous_spot = spot_by(option, lambda share: share.instrument.reference_price)
+    previous_spot = spot_with_prices(option, lambda share: share.instrument.reference_price)
     if spot is None or previous_spot is None:
         return 0
     return max(previous_spot - spot if option.is_call else spot - previous_spot, 0)
 
 
-def keep_quote(option: Listing) -> None:
+def keep_option_quote(option: Listing) -> None:
     """When continuous trading ends, keep two-sided quotes' effect on the mark until a trade."""
     bid, _, ask, _ = option.book.shown()
     if bid and ask:
         price = _option_quote(option, spot_of(option))
-        option.option_state.kept_quote = 0 if price == mark_of(option) else price
+        option.option_state.kept_quote = 0 if price == last_or_reference_price(option) else price
 
 
 def spot_of(option: Listing) -> int | None:
     """An option's spot at the valuation prices; None if the underlying has no price."""
-    return spot_by(option, quoted_mark)
+    return spot_with_prices(option, valuation_price)
 
 
-def spot_by(option: Listing, price_of: Callable[[Listing], int]) -> int | None:
+def spot_with_prices(option: Listing, price_of: Callable[[Listing], int]) -> int | None:
     """An option's spot at the prices that `price_of` gives; None if the underlying's is 0."""
     underlying = option.underlying
     price = price_of(underlying) if underlying else 0
     if underlying is None or not price:
         return None
-    spot = spot_at(option, underlying, max(price - underlying.instrument.price_offset, 0))
+    spot = to_option_units(option, underlying, max(price - underlying.instrument.price_offset, 0))
     return min(spot + extras_price(option, price_of), PRICE_MAX)
 
 
-def extras_price(option: Listing, price_of: Callable[[Listing], int] = quoted_mark) -> int:
+def extras_price(option: Listing, price_of: Callable[[Listing], int] = valuation_price) -> int:
     """The part of an option's spot that comes from shares besides its underlying (R14.5)."""
     parts = (extra_price(option, share, qty, price_of(share)) for share, qty in option.extras)
     return min(sum(parts), PRICE_MAX)
@@ -198,13 +201,13 @@ def price_ratio(option: Listing, underlying: Listing) -> tuple[int, int]:
     )
 
 
-def spot_at(option: Listing, underlying: Listing, price: int) -> int:
+def to_option_units(option: Listing, underlying: Listing, price: int) -> int:
     """Convert a price of the underlying, without its offset, to the option's price units."""
     num, den = price_ratio(option, underlying)
     return min(price * num // den, PRICE_MAX)
 
 
-def strike_of(option: Listing, underlying: Listing, less: int = 0) -> int:
+def strike_in_underlying(option: Listing, underlying: Listing, less: int = 0) -> int:
     """The strike minus `less`, in the underlying's price units and without its offset.
 
     The result may be outside the range of valid prices.
@@ -213,7 +216,7 @@ def strike_of(option: Listing, underlying: Listing, less: int = 0) -> int:
     return max(option.instrument.option.strike_price - less, 0) * den // num
 
 
-def intrinsic(option: Listing, spot: int) -> int:
+def intrinsic_value(option: Listing, spot: int) -> int:
     """What exercising an option pays with the underlying at `spot`."""
     gain = spot - option.instrument.option.strike_price
     return max(gain if option.is_call else -gain, 0)

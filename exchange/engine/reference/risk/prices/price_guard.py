@@ -18,21 +18,25 @@ from exchange.engine.reference.control.timers import later
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.orders.unsecured_orders import trim_unsecured_orders
 from exchange.engine.reference.risk.edition import has_edition
-from exchange.engine.reference.risk.margin_calls.sweep import expire_supplied, schedule_sweep
+from exchange.engine.reference.risk.margin_calls.sweep_timer import expire_supplied, schedule_sweep
 from exchange.engine.reference.risk.prices.confirming_volume import (
+    auction_confirms_price,
     confirming_qty,
     has_depth,
-    is_broad,
 )
 from exchange.engine.reference.risk.prices.latest_prices import (
     FEED_DELAY_NS,
-    forget_evidence,
     forget_far_trades,
     forget_reached_trades,
     former_price,
+    reset_price_evidence,
 )
 from exchange.engine.reference.risk.prices.lending_price import store_lending_price
-from exchange.engine.reference.risk.prices.marks import mark_of, quoted_mark, width_at
+from exchange.engine.reference.risk.prices.marks import (
+    last_or_reference_price,
+    protection_width,
+    valuation_price,
+)
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Phase
 from exchange.model.money.valuation import (
@@ -51,18 +55,20 @@ THIN_STEP_NS = 60 * NS_PER_S
 """How long thin quotes must stand before they move the guard price by one step."""
 
 
-def publish(state: State, out: Emitter, listing: Listing, valuation: ValuationChanged) -> None:
+def publish_guard(
+    state: State, out: Emitter, listing: Listing, valuation: ValuationChanged
+) -> None:
     """Store and publish an instrument's guard price and range, if they have changed."""
     if valuation != listing.guard.valuation:
         listing.guard.valuation = valuation
         out.emit(valuation)
         forget_reached_trades(listing)
-        revisit_orders(state, listing)
+        schedule_repricing(state, listing)
         state.note_quotes(listing)
         schedule_sweep(state)
 
 
-def revisit_orders(state: State, listing: Listing) -> None:
+def schedule_repricing(state: State, listing: Listing) -> None:
     """Have pegs, dark orders and orders that follow the band priced again after this command."""
     if listing.pegs:
         listing.peg_reference = (-1, -1)  # they are priced again after this command
@@ -71,39 +77,41 @@ def revisit_orders(state: State, listing: Listing) -> None:
     state.follow_band_soon(listing)
 
 
-def centered(listing: Listing, price: int) -> ValuationChanged:
+def centered_guard(listing: Listing, price: int) -> ValuationChanged:
     """A guard range of one step either side of a trusted price. A price of 0 means no guard."""
-    step = max(width_at(listing, price) // GUARD_STEPS, listing.instrument.tick_at(price))
+    step = max(protection_width(listing, price) // GUARD_STEPS, listing.instrument.tick_at(price))
     low = max(price - step, 1) if price else 0
     high = min(price + step, PRICE_MAX) if price else 0
     return replace(listing.guard.valuation, price=price, low=low, high=high, is_stale=0)
 
 
-def pinned(listing: Listing, price: int, *, is_stale: bool) -> ValuationChanged:
+def pinned_guard(listing: Listing, price: int, *, is_stale: bool) -> ValuationChanged:
     """A guard range of a single price, which holds until the market confirms another."""
     valuation = listing.guard.valuation
     return replace(valuation, price=price, low=price, high=price, is_stale=int(is_stale))
 
 
-def covering(listing: Listing, price: int) -> ValuationChanged:
+def covering_guard(listing: Listing, price: int) -> ValuationChanged:
     """A guard range with a trusted price inside it. Without price protection there is no guard."""
     valuation = listing.guard.valuation
     if not valuation.protection_bp:
-        return centered(listing, 0)
-    return valuation if valuation.low < price < valuation.high else centered(listing, price)
+        return centered_guard(listing, 0)
+    return valuation if valuation.low < price < valuation.high else centered_guard(listing, price)
 
 
-def follow_price(state: State, out: Emitter, listing: Listing, price: int) -> None:
+def follow_external_price(state: State, out: Emitter, listing: Listing, price: int) -> None:
     """Move the guard range and the lending price to a price from outside the venue's book."""
     listing.discovery.lending_price = 0
-    publish(state, out, listing, covering(listing, price))
+    publish_guard(state, out, listing, covering_guard(listing, price))
 
 
-def follow_book(state: State, out: Emitter, listing: Listing, valuation: ValuationChanged) -> None:
+def follow_book_price(
+    state: State, out: Emitter, listing: Listing, valuation: ValuationChanged
+) -> None:
     """Publish a guard price that comes from the venue's own book. The lending price lags it."""
     if state.rules_version >= RULES_12:
         store_lending_price(state, listing)
-    publish(state, out, listing, valuation)
+    publish_guard(state, out, listing, valuation)
     trim_unsecured_orders(state, out, listing)
 
 
@@ -112,12 +120,12 @@ def restart_guard(state: State, out: Emitter, listing: Listing, price: int) -> N
     guard = listing.guard
     guard.strays = 0
     guard.scenarios = ()
-    forget_evidence(listing)
+    reset_price_evidence(listing)
     listing.discovery.former_price = listing.discovery.lending_price = 0
-    valuation = centered(listing, price if guard.valuation.protection_bp else 0)
+    valuation = centered_guard(listing, price if guard.valuation.protection_bp else 0)
     if listing.perpetual or not listing.is_active:
         valuation = ValuationChanged(valuation.instrument_id)
-    publish(state, out, listing, replace(valuation, withheld_price=0))
+    publish_guard(state, out, listing, replace(valuation, withheld_price=0))
 
 
 def convert_guard(
@@ -134,7 +142,7 @@ def convert_guard(
     old_guard_price = listing.guard.valuation.price
     before = copy(listing.discovery)
     if listing.guard.valuation.is_stale:
-        publish(state, out, listing, pinned(listing, price, is_stale=True))
+        publish_guard(state, out, listing, pinned_guard(listing, price, is_stale=True))
     else:
         restart_guard(state, out, listing, price)
     if not old_guard_price:
@@ -157,39 +165,41 @@ def convert_guard(
     forget_reached_trades(listing)
 
 
-def take_auction(state: State, out: Emitter, listing: Listing, price: int, volume: int) -> None:
+def follow_auction_price(
+    state: State, out: Emitter, listing: Listing, price: int, volume: int
+) -> None:
     """Move the guard price to the price of an uncross, if that had enough volume."""
     discovery = listing.discovery
     guard_price = listing.guard.valuation.price
     discovery.pause_price = discovery.collar_price = discovery.called_id = 0
     if state.rules_version < RULES_12 or not listing.is_guarded:
         return
-    is_overruled = listing.supplied.mark.mark_price or near_index(listing, price) != price
-    if abs(price - discovery.run_price) <= width_at(listing, price) // GUARD_STEPS:
+    is_overruled = listing.supplied.mark.mark_price or clamp_to_index(listing, price) != price
+    if abs(price - discovery.run_price) <= protection_width(listing, price) // GUARD_STEPS:
         volume = max(volume, discovery.run_qty)
     can_confirm = not (is_overruled or listing.hours.extended_from)
-    if not can_confirm or not is_broad(state, listing, price, volume):
+    if not can_confirm or not auction_confirms_price(state, listing, price, volume):
         discovery.collar_price = price
         return
-    if abs(price - guard_price) > width_at(listing, guard_price):
+    if abs(price - guard_price) > protection_width(listing, guard_price):
         discovery.former_price = former_price(state, listing) or guard_price
         discovery.former_until_ns = 0
     listing.guard.strays = 0
-    forget_evidence(listing)
-    follow_book(state, out, listing, covering(listing, price))
+    reset_price_evidence(listing)
+    follow_book_price(state, out, listing, covering_guard(listing, price))
 
 
-def take_supplied(state: State, out: Emitter, listing: Listing) -> None:
+def follow_supplied_prices(state: State, out: Emitter, listing: Listing) -> None:
     """Update the guard and lending prices after a mark or index price was supplied or removed."""
     if state.rules_version >= RULES_12:
-        revisit_orders(state, listing)
+        schedule_repricing(state, listing)
     if listing.perpetual or state.rules_version < RULES_11:
         return
     guard = listing.guard
     guard.supplied_ns = state.now_ns
     guard.scenarios = ()
-    price = listing.supplied.mark.mark_price or near_index(listing, guard.valuation.price)
-    publish(state, out, listing, covering(listing, price))
+    price = listing.supplied.mark.mark_price or clamp_to_index(listing, guard.valuation.price)
+    publish_guard(state, out, listing, covering_guard(listing, price))
     forget_reached_trades(listing)
     if listing.supplied.until_ts_ns and state.now_ns >= listing.discovery.traded_ns + FEED_DELAY_NS:
         forget_far_trades(listing)
@@ -200,7 +210,7 @@ def take_supplied(state: State, out: Emitter, listing: Listing) -> None:
         listing.discovery.lending_price = 0
 
 
-def lapse_supplied(state: State, out: Emitter, instrument_id: int) -> None:
+def lapse_supplied_prices(state: State, out: Emitter, instrument_id: int) -> None:
     """Handle the timer MARK_EXPIRY: the last supplied mark becomes the guard price (R19.4)."""
     listing = state.listings[instrument_id]
     is_settling = listing.is_future and listing.is_expired(state.now_ns)
@@ -214,13 +224,13 @@ def lapse_supplied(state: State, out: Emitter, instrument_id: int) -> None:
     listing.guard.scenarios = last_supplied.scenarios
     state.note_quotes(listing)
     if last_supplied.mark_price:
-        publish(state, out, listing, lapsed(listing, last_supplied.mark_price))
+        publish_guard(state, out, listing, lapsed_guard(listing, last_supplied.mark_price))
 
 
-def lapsed(listing: Listing, mark: int) -> ValuationChanged:
+def lapsed_guard(listing: Listing, mark: int) -> ValuationChanged:
     """The guard pinned at a lapsed mark. It is stale in continuous trading without tight quotes."""
     is_stale = listing.phase == Phase.CONTINUOUS and not _has_tight_quotes(listing)
-    return pinned(listing, mark, is_stale=is_stale)
+    return pinned_guard(listing, mark, is_stale=is_stale)
 
 
 def review_guard(state: State, out: Emitter, instrument_id: int) -> None:
@@ -228,7 +238,7 @@ def review_guard(state: State, out: Emitter, instrument_id: int) -> None:
     listing = state.listings[instrument_id]
     guard = listing.guard
     discovery = listing.discovery
-    step = next_step(state, listing)
+    step = next_guard_step(state, listing)
     guard.review_ns = 0
     guard.strays = min(guard.strays, 1)  # another step towards the trades needs another trade
     if step is None:
@@ -238,7 +248,7 @@ def review_guard(state: State, out: Emitter, instrument_id: int) -> None:
     price, needed_qty = step
     discovery.run_qty = max(discovery.run_qty - needed_qty // GUARD_STEPS, 0)
     discovery.doubt_qty = min(discovery.doubt_qty, max(needed_qty, listing.instrument.lot_size + 1))
-    follow_book(state, out, listing, centered(listing, price))
+    follow_book_price(state, out, listing, centered_guard(listing, price))
 
 
 def _follow_thin_quotes(state: State, out: Emitter, listing: Listing) -> None:
@@ -253,7 +263,7 @@ def _follow_thin_quotes(state: State, out: Emitter, listing: Listing) -> None:
     elif discovery.thin_step_ns <= state.now_ns:
         discovery.thin_step_ns = 0
         price = listing.guard.valuation.held(target)
-        follow_book(state, out, listing, centered(listing, price))
+        follow_book_price(state, out, listing, centered_guard(listing, price))
     state.review_guard_soon(listing)
 
 
@@ -270,7 +280,7 @@ def _thin_target(state: State, listing: Listing) -> int | None:
     return target if has_depth(listing, min_qty) else None
 
 
-def next_step(state: State, listing: Listing) -> tuple[int, int] | None:
+def next_guard_step(state: State, listing: Listing) -> tuple[int, int] | None:
     """The guard price that a review would set, and the volume needed for it; None = it stays."""
     guard = listing.guard
     valuation = guard.valuation
@@ -291,7 +301,7 @@ def next_step(state: State, listing: Listing) -> tuple[int, int] | None:
         target = _guard_target(listing, has_traded=has_traded, has_quotes=has_quotes)
     if target is None:
         return None
-    return centered(listing, valuation.price).held(target), needed_qty
+    return centered_guard(listing, valuation.price).held(target), needed_qty
 
 
 def _guard_target(listing: Listing, *, has_traded: bool, has_quotes: bool) -> int | None:
@@ -299,7 +309,7 @@ def _guard_target(listing: Listing, *, has_traded: bool, has_quotes: bool) -> in
     valuation = listing.guard.valuation
     target = valuation.price
     if has_traded:
-        target = mark_of(listing) or valuation.price
+        target = last_or_reference_price(listing) or valuation.price
     bid = ask = 0
     if listing.phase == Phase.CONTINUOUS:
         bid, _, ask, _ = listing.book.bbo()
@@ -312,17 +322,19 @@ def _guard_target(listing: Listing, *, has_traded: bool, has_quotes: bool) -> in
         target = max(floor, min(target, ceiling))
     else:
         return None
-    target = near_index(listing, target)
+    target = clamp_to_index(listing, target)
     return None if valuation.low < target < valuation.high else target
 
 
 def _has_tight_quotes(listing: Listing) -> bool:
     """Whether continuous trading has a bid and an offer at most a protection width apart."""
     bid, _, ask, _ = listing.book.bbo()
-    return listing.phase == Phase.CONTINUOUS and 0 < bid < ask <= bid + width_at(listing, bid)
+    return listing.phase == Phase.CONTINUOUS and 0 < bid < ask <= bid + protection_width(
+        listing, bid
+    )
 
 
-def near_index(listing: Listing, price: int) -> int:
+def clamp_to_index(listing: Listing, price: int) -> int:
     """Replace a price by the current index price, if there is one. An option ignores the index.
 
     A future has a basis, so its price is only clamped to within a protection width of the index.
@@ -330,20 +342,20 @@ def near_index(listing: Listing, price: int) -> int:
     index = listing.supplied.mark.index_price
     if not index or listing.underlying:
         return price
-    width = width_at(listing, index) if listing.is_future and price else 0
+    width = protection_width(listing, index) if listing.is_future and price else 0
     return max(index - width, min(price, index + width))
 
 
-def take_edition(state: State, out: Emitter, listing: Listing) -> None:
+def apply_default_protection(state: State, out: Emitter, listing: Listing) -> None:
     """Give an instrument the edition's price protection, unless an operator has set its own."""
     if listing.is_active and not (listing.perpetual or listing.guard.valuation.is_explicit):
         _set_protection(state, out, listing, (_default_bp(state), 0))
 
 
-def follow_edition(state: State, out: Emitter) -> None:
+def reapply_default_protection(state: State, out: Emitter) -> None:
     """Update all instruments' price protection after the edition or rules version has changed."""
     for listing in state.listings.values():
-        take_edition(state, out, listing)
+        apply_default_protection(state, out, listing)
 
 
 def _default_bp(state: State) -> int:
@@ -360,10 +372,10 @@ def _set_protection(state: State, out: Emitter, listing: Listing, setting: tuple
     if not previous.is_stale:
         # The range is computed from the listing's width, so the listing gets the new one briefly.
         listing.guard.valuation = valuation
-        price = (previous.price or quoted_mark(listing)) if protection_bp else 0
-        valuation = centered(listing, price)
+        price = (previous.price or valuation_price(listing)) if protection_bp else 0
+        valuation = centered_guard(listing, price)
         listing.guard.valuation = previous
-    publish(state, out, listing, valuation)
+    publish_guard(state, out, listing, valuation)
 
 
 def _requested_setting(state: State, command: SetPriceProtection) -> tuple[int, int]:

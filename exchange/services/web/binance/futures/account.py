@@ -6,7 +6,7 @@ from exchange.api.v1 import perpetual_service_pb2 as perps
 from exchange.model.enums import PositionSide
 from exchange.services.runtime import Permission, allows
 from exchange.services.web.binance.account import commission_fields
-from exchange.services.web.binance.endpoints import Caller, Json, endpoint
+from exchange.services.web.binance.endpoints import BinanceCall, Json, endpoint
 from exchange.services.web.binance.futures.contracts import (
     adl_quantile,
     asset_view,
@@ -28,17 +28,17 @@ MAIN_ASSET = "USDT"
 State = perps.GetPerpetualAccountResponse
 
 
-async def _state(call: Caller) -> State:
+async def _state(call: BinanceCall) -> State:
     return await call.client.perpetual_account(account_of(call))
 
 
-async def _assets(call: Caller, state: State) -> list[Json]:
+async def _assets(call: BinanceCall, state: State) -> list[Json]:
     listed = {pair.instrument.currency for pair in await call.pairs.listed()}
     assets = sorted(listed | {wallet.currency for wallet in state.wallets})
     return [asset_view(call.style, state, asset) for asset in assets]
 
 
-async def _every_position(call: Caller, state: State, symbol: str = "") -> list[Json]:
+async def _every_position(call: BinanceCall, state: State, symbol: str = "") -> list[Json]:
     used = {(row.symbol, int(row.position_side)): row for row in state.positions}
     sides = [*PositionSide] if state.position_mode == perps.POSITION_MODE_HEDGE else [0]
     return [
@@ -48,7 +48,7 @@ async def _every_position(call: Caller, state: State, symbol: str = "") -> list[
     ]
 
 
-async def _open_positions(call: Caller, state: State, name: str = "") -> list[Json]:
+async def _open_positions(call: BinanceCall, state: State, name: str = "") -> list[Json]:
     symbol = await call.pairs.filter(name)
     return [
         position_view(await call.pairs.get(row.symbol), row)
@@ -57,7 +57,7 @@ async def _open_positions(call: Caller, state: State, name: str = "") -> list[Js
     ]
 
 
-async def _totals(call: Caller, state: State) -> Json:
+async def _totals(call: BinanceCall, state: State) -> Json:
     """As on Binance, the totals count one asset: USDT, or else the first."""
     assets = await _assets(call, state)
     names = [row["asset"] for row in assets] or [MAIN_ASSET]
@@ -70,7 +70,7 @@ async def _totals(call: Caller, state: State) -> Json:
 
 
 @endpoint("GET /fapi/v2/account", "account.status", Permission.ACCOUNT_READ)
-async def account_v2(call: Caller) -> Json:
+async def account_v2(call: BinanceCall) -> Json:
     """Settings, balances, and a position in every perpetual."""
     state = await _state(call)
     positions = {"positions": await _every_position(call, state)}
@@ -78,7 +78,7 @@ async def account_v2(call: Caller) -> Json:
 
 
 @endpoint("GET /fapi/v3/account", "v2/account.status", Permission.ACCOUNT_READ)
-async def account_v3(call: Caller) -> Json:
+async def account_v3(call: BinanceCall) -> Json:
     """Balances, and the perpetuals with a position or orders."""
     state = await _state(call)
     return await _totals(call, state) | {"positions": await _open_positions(call, state)}
@@ -86,26 +86,26 @@ async def account_v3(call: Caller) -> Json:
 
 @endpoint("GET /fapi/v2/balance", "account.balance", Permission.ACCOUNT_READ)
 @endpoint("GET /fapi/v3/balance", "v2/account.balance", Permission.ACCOUNT_READ)
-async def balances(call: Caller) -> list[Json]:
+async def balances(call: BinanceCall) -> list[Json]:
     """The wallet of each currency."""
     rows = await _assets(call, await _state(call))
     return [x | {"accountAlias": account_of(call), "balance": x["walletBalance"]} for x in rows]
 
 
 @endpoint("GET /fapi/v2/positionRisk", "account.position", Permission.ACCOUNT_READ)
-async def every_position(call: Caller, params: AnySymbol) -> list[Json]:
+async def every_position(call: BinanceCall, params: AnySymbol) -> list[Json]:
     """A position in every perpetual, even an empty one."""
     return await _every_position(call, await _state(call), params.symbol)
 
 
 @endpoint("GET /fapi/v3/positionRisk", "v2/account.position", Permission.ACCOUNT_READ)
-async def open_positions(call: Caller, params: AnySymbol) -> list[Json]:
+async def open_positions(call: BinanceCall, params: AnySymbol) -> list[Json]:
     """The perpetuals with a position or orders."""
     return await _open_positions(call, await _state(call), params.symbol)
 
 
 @endpoint("GET /fapi/v1/adlQuantile", "", Permission.ACCOUNT_READ)
-async def adl_quantiles(call: Caller, params: AnySymbol) -> list[Json]:
+async def adl_quantiles(call: BinanceCall, params: AnySymbol) -> list[Json]:
     """Where each position is in the deleveraging queue."""
     symbol = await call.pairs.filter(params.symbol)
     state = await call.client.perpetual_account(account_of(call), with_rank=True)
@@ -126,7 +126,7 @@ async def adl_quantiles(call: Caller, params: AnySymbol) -> list[Json]:
 
 
 @endpoint("GET /fapi/v1/symbolConfig", "", Permission.ACCOUNT_READ)
-async def symbol_settings(call: Caller, params: AnySymbol) -> list[Json]:
+async def symbol_settings(call: BinanceCall, params: AnySymbol) -> list[Json]:
     """Leverage and margin mode by perpetual."""
     return [
         {
@@ -142,12 +142,12 @@ async def symbol_settings(call: Caller, params: AnySymbol) -> list[Json]:
 
 
 @endpoint("GET /fapi/v1/accountConfig", "", Permission.ACCOUNT_READ)
-async def configuration(call: Caller) -> Json:
+async def configuration(call: BinanceCall) -> Json:
     """Deposits and withdrawals are transfers between the caller's own wallets here."""
     return await _configuration(call, await _state(call))
 
 
-async def _configuration(call: Caller, state: State) -> Json:
+async def _configuration(call: BinanceCall, state: State) -> Json:
     settings, member = await call.ctx.reader.risk_settings(), call.member()
     may_trade = allows(call.principal, Permission.TRADE)
     return {
@@ -161,7 +161,7 @@ async def _configuration(call: Caller, state: State) -> Json:
 
 
 @endpoint("GET /fapi/v1/commissionRate", "", Permission.ACCOUNT_READ)
-async def commission(call: Caller, params: OneSymbol) -> Json:
+async def commission(call: BinanceCall, params: OneSymbol) -> Json:
     """The fee rates in one perpetual."""
     pair = await call.pairs.get(params.symbol)
     rates = (await commission_fields(call, pair, "", ("maker", "taker")))["standardCommission"]

@@ -16,12 +16,12 @@ from exchange.model.units import QTY_MAX
 from exchange.model.versions.rules_version import RULES_11
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import orders
-from exchange.services.web.binance.endpoints import Caller, Json, endpoint
+from exchange.services.web.binance.endpoints import BinanceCall, Json, endpoint
 from exchange.services.web.binance.errors import CANCEL_REJECTED, ORDER_REJECTED, not_served
 from exchange.services.web.binance.futures.order_entry import cancel_live, live_orders
 from exchange.services.web.binance.futures.order_views import algo_view, is_algo, stored_algo_view
 from exchange.services.web.binance.futures.position_mode import require_rules, side_named
-from exchange.services.web.binance.futures.tickets import AlgoTicket
+from exchange.services.web.binance.futures.tickets import AlgoOrderParams
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol
 from exchange.services.web.decoding import ClientId, Id
@@ -40,7 +40,7 @@ class AlgoRef(AnySymbol, frozen=True):
     algo_id: Id | None = None
     client_algo_id: ClientId = ""
 
-    async def find(self, call: Caller) -> tuple[Pair, OrderRecord]:
+    async def find(self, call: BinanceCall) -> tuple[Pair, OrderRecord]:
         """The order and its instrument."""
         if not (self.algo_id or self.client_algo_id):
             raise invalid("algoId", "it or clientAlgoId is required")
@@ -59,7 +59,7 @@ class OpenAlgos(AnySymbol, frozen=True):
     algo_id: Id | None = None
 
 
-async def _whole_position(call: Caller, pair: Pair, side: int) -> Decimal:
+async def _whole_position(call: BinanceCall, pair: Pair, side: int) -> Decimal:
     """More than the position, which the engine lowers at the release (R18.6).
 
     It exceeds QTY_MAX only for a large position, since such orders share a limit (R1.7).
@@ -77,7 +77,7 @@ async def _whole_position(call: Caller, pair: Pair, side: int) -> Decimal:
     return Decimal(pair.quantity(qty - qty % row.lot_size))
 
 
-async def _add_conditions(call: Caller, params: AlgoTicket, command: pb.NewOrder) -> None:
+async def _add_conditions(call: BinanceCall, params: AlgoOrderParams, command: pb.NewOrder) -> None:
     """Add the terms that need rules version 11. A stop on the mark is protected without them."""
     if not await call.gateway.rules.reaches(call.ctx.shard_of(command.symbol), RULES_11):
         on_trades = not command.flags & OrderFlag.TRIGGER_ON_MARK
@@ -91,14 +91,14 @@ async def _add_conditions(call: Caller, params: AlgoTicket, command: pb.NewOrder
         command.terms.trigger_protect_bp = math.ceil(Decimal(contract.terms.price_band) * WHOLE_BP)
 
 
-async def _check_activation(call: Caller, pair: Pair, side: int, start: int) -> None:
+async def _check_activation(call: BinanceCall, pair: Pair, side: int, start: int) -> None:
     last = (await call.ctx.client.get_instrument(pair.symbol)).last_px
     if last and (last < start if side == api.SIDE_BUY else last > start):
         where = f"{'above' if side == api.SIDE_BUY else 'below'} the market at {pair.price(last)}"
         raise Problem(422, "WOULD_TRIGGER", f"activatePrice {pair.price(start)} cannot be {where}")
 
 
-async def _check_trigger(call: Caller, pair: Pair, command: pb.NewOrder) -> None:
+async def _check_trigger(call: BinanceCall, pair: Pair, command: pb.NewOrder) -> None:
     if command.terms.activation_price:
         await _check_activation(call, pair, command.side, command.terms.activation_price)
     if not command.flags & OrderFlag.TRIGGER_ON_MARK:
@@ -111,7 +111,7 @@ async def _check_trigger(call: Caller, pair: Pair, command: pb.NewOrder) -> None
 
 
 @endpoint("POST /fapi/v1/algoOrder", "algoOrder.place", Permission.TRADE, ORDER_REJECTED)
-async def place(call: Caller, params: AlgoTicket) -> Json:
+async def place(call: BinanceCall, params: AlgoOrderParams) -> Json:
     """Place an order whose trigger the market has not passed."""
     pair, name = await call.pairs.get(params.symbol), params.client_algo_id
     await require_rules(call, pair.symbol, side := side_named(params.position_side))
@@ -136,13 +136,13 @@ async def place(call: Caller, params: AlgoTicket) -> Json:
 
 
 @endpoint("GET /fapi/v1/algoOrder", "", Permission.ACCOUNT_READ)
-async def query(call: Caller, params: AlgoRef) -> Json:
+async def query(call: BinanceCall, params: AlgoRef) -> Json:
     """One algo order."""
     return stored_algo_view(*await params.find(call))
 
 
 @endpoint("DELETE /fapi/v1/algoOrder", "algoOrder.cancel", Permission.TRADE, CANCEL_REJECTED)
-async def cancel(call: Caller, params: AlgoRef) -> Json:
+async def cancel(call: BinanceCall, params: AlgoRef) -> Json:
     """Cancel an algo order, also after its release."""
     pair, record = await params.find(call)
     await withdraw(call, record)
@@ -151,7 +151,7 @@ async def cancel(call: Caller, params: AlgoRef) -> Json:
 
 
 @endpoint("GET /fapi/v1/openAlgoOrders", "", Permission.ACCOUNT_READ)
-async def waiting(call: Caller, params: OpenAlgos) -> list[Json]:
+async def waiting(call: BinanceCall, params: OpenAlgos) -> list[Json]:
     """The orders that wait for their trigger."""
     return [
         algo_view(pair, row, is_triggered=False)
@@ -161,6 +161,6 @@ async def waiting(call: Caller, params: OpenAlgos) -> list[Json]:
 
 
 @endpoint("DELETE /fapi/v1/algoOpenOrders", "", Permission.TRADE, CANCEL_REJECTED)
-async def cancel_all(call: Caller, params: OneSymbol) -> Json:
+async def cancel_all(call: BinanceCall, params: OneSymbol) -> Json:
     """Cancel the waiting orders of one perpetual."""
     return await cancel_live(call, params.symbol, released=False)

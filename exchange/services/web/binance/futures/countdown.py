@@ -18,7 +18,7 @@ from exchange.model.store.namespaces import COUNTDOWNS as NAMESPACE
 from exchange.model.units import NS_PER_MS
 from exchange.rpc.translate.named import named_instrument
 from exchange.services.runtime import Permission, Principal, Shard
-from exchange.services.web.binance.endpoints import Caller, Json, endpoint
+from exchange.services.web.binance.endpoints import BinanceCall, Json, endpoint
 from exchange.services.web.binance.futures.order_entry import cancel_live
 from exchange.services.web.binance.gateway import DialectGateway
 from exchange.services.web.binance.selection import OneSymbol
@@ -37,7 +37,7 @@ class Countdown(OneSymbol, frozen=True):
     countdown_time: Annotated[int, msgspec.Meta(ge=0, le=COUNTDOWN_MAX_MS)]
 
 
-class Deadline(msgspec.Struct, frozen=True):
+class CancelDeadline(msgspec.Struct, frozen=True):
     """The stored time at which a countdown cancels an account's orders in one perpetual.
 
     The record under the key "MEMBER ACCOUNT INSTRUMENT_ID", which a rename keeps.
@@ -47,11 +47,11 @@ class Deadline(msgspec.Struct, frozen=True):
 
 
 def _after(wait_ms: int) -> bytes:
-    return msgspec.json.encode(Deadline(time.time_ns() + wait_ms * NS_PER_MS))
+    return msgspec.json.encode(CancelDeadline(time.time_ns() + wait_ms * NS_PER_MS))
 
 
 @endpoint("POST /fapi/v1/countdownCancelAll", "", Permission.TRADE)
-async def set_countdown(call: Caller, params: Countdown) -> Json:
+async def set_countdown(call: BinanceCall, params: Countdown) -> Json:
     """Start, renew or stop the countdown of one perpetual."""
     pair, owner = await call.pairs.get(params.symbol), f"{call.member()} {own_account(call).name}"
     call.gateway.countdowns.take(owner)
@@ -74,7 +74,7 @@ async def watch(gateway: DialectGateway, shard: Shard) -> None:
         due = [
             (key, record.version)
             for key, record in records.items(NAMESPACE)
-            if (deadline := records.decoded_or(NAMESPACE, key, Deadline, Deadline()))
+            if (deadline := records.decoded_or(NAMESPACE, key, CancelDeadline, CancelDeadline()))
             and deadline.due_ns <= now_ns
         ]
         while due and not shard.is_down:
@@ -103,7 +103,7 @@ async def _cancel(gateway: DialectGateway, shard: Shard, key: str) -> None:
     symbol = shard.directory.symbol(int(number) if number.isdecimal() else 0)
     try:
         pairs = gateway.spellings.current("", is_futures=True)
-        call = Caller(gateway, Principal(member), "", pairs, chosen_account=account)
+        call = BinanceCall(gateway, Principal(member), "", pairs, chosen_account=account)
         await cancel_live(call, symbol, released=True)
     except (Problem, ClientError, ClientFault) as error:
         if problem_of(error).status in RETRIED:

@@ -17,8 +17,8 @@ from exchange.model.notation.spelling import one_of
 from exchange.model.units import CASH_DECIMALS, NOTIONAL_MAX
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime import Permission
-from exchange.services.web.binance.endpoints import Caller, Json, Moment, endpoint
-from exchange.services.web.binance.errors import Refusal, not_served
+from exchange.services.web.binance.endpoints import BinanceCall, Json, Moment, endpoint
+from exchange.services.web.binance.errors import BinanceError, not_served
 from exchange.services.web.binance.futures.account import symbol_settings
 from exchange.services.web.binance.futures.contracts import notional_cap, number
 from exchange.services.web.binance.futures.position_mode import require_rules, side_named
@@ -89,26 +89,26 @@ class AssetMode(Params, frozen=True):
 
 
 @endpoint("POST /fapi/v1/leverage", "", Permission.TRADE, REFUSED)
-async def set_leverage(call: Caller, params: Leverage) -> Json:
+async def set_leverage(call: BinanceCall, params: Leverage) -> Json:
     """Change the leverage in one perpetual."""
     pair, leverage = await call.pairs.get(params.symbol), params.leverage
     (contract,) = await call.ctx.client.perpetuals([pair.symbol])
     if not 1 <= leverage <= (most := contract.terms.tiers[0].max_leverage):
-        raise Refusal(-4028, "INVALID_FIELD", f"leverage: {leverage} is not from 1 to {most}")
+        raise BinanceError(-4028, "INVALID_FIELD", f"leverage: {leverage} is not from 1 to {most}")
     await call.client.set_leverage(pair.symbol, leverage, account=account_of(call))
     cap = notional_cap(contract, leverage)
     return {"symbol": pair.name, "leverage": leverage, "maxNotionalValue": cap}
 
 
 @endpoint("POST /fapi/v1/marginType", "", Permission.TRADE, REFUSED)
-async def set_margin_type(call: Caller, params: MarginType) -> Json:
+async def set_margin_type(call: BinanceCall, params: MarginType) -> Json:
     """Change between cross and isolated margin."""
     pair, mode = (
         await call.pairs.get(params.symbol),
         one_of(params.margin_type, MODES, "marginType"),
     )
     if any(x["marginType"] == mode for x in await symbol_settings(call, AnySymbol(pair.symbol))):
-        raise Refusal(-4046, "NO_CHANGE", "No need to change margin type.")
+        raise BinanceError(-4046, "NO_CHANGE", "No need to change margin type.")
     await call.client.set_leverage(pair.symbol, mode=MODES[mode], account=account_of(call))
     return DONE
 
@@ -126,7 +126,7 @@ def _signed(amount: Decimal, kind: str) -> str:
 
 
 @endpoint("POST /fapi/v1/positionMargin", "", Permission.TRADE, REFUSED)
-async def move_position_margin(call: Caller, params: PositionMargin) -> Json:
+async def move_position_margin(call: BinanceCall, params: PositionMargin) -> Json:
     """Move money between the wallet and an isolated position."""
     side = side_named(params.position_side)
     pair, amount = await call.pairs.get(params.symbol), _signed(params.amount, params.type)
@@ -143,7 +143,7 @@ async def move_position_margin(call: Caller, params: PositionMargin) -> Json:
     return DONE | {"amount": abs(number(amount)), "type": int(params.type)}
 
 
-async def _wallet_symbol(call: Caller, params: Transfer) -> str:
+async def _wallet_symbol(call: BinanceCall, params: Transfer) -> str:
     """A retired perpetual counts too, since its wallet may still hold money."""
     pairs, asset = call.in_api(is_futures=True).pairs, params.asset.upper()
     named = await pairs.filter(params.from_symbol or params.to_symbol)
@@ -162,7 +162,7 @@ async def _wallet_symbol(call: Caller, params: Transfer) -> str:
 
 @endpoint("POST /sapi/v1/asset/transfer", "", Permission.TRADE, REFUSED)
 @endpoint("POST /sapi/v1/futures/transfer", "", Permission.TRADE, REFUSED)
-async def transfer(call: Caller, params: Transfer) -> Json:
+async def transfer(call: BinanceCall, params: Transfer) -> Json:
     """Move money between the spot balance and the futures wallet."""
     amount, symbol = _signed(params.amount, params.type), await _wallet_symbol(call, params)
     try:
@@ -173,7 +173,7 @@ async def transfer(call: Caller, params: Transfer) -> Json:
     except ClientError as error:
         if error.reason != "INSUFFICIENT_BALANCE":
             raise
-        raise Refusal(-5013, error.reason, error.fault.message) from None
+        raise BinanceError(-5013, error.reason, error.fault.message) from None
     if amount.startswith("-"):
         await _send_home(call, symbol, params.asset.upper(), amount.removeprefix("-"), key)
     if moved.seq:
@@ -181,7 +181,7 @@ async def transfer(call: Caller, params: Transfer) -> Json:
     return {"tranId": await _transfer_id(call, symbol, amount)}
 
 
-async def _send_home(call: Caller, symbol: str, asset: str, amount: str, key: str) -> None:
+async def _send_home(call: BinanceCall, symbol: str, asset: str, amount: str, key: str) -> None:
     """The dialect cannot move funds later, so none stay on a shard where they buy nothing."""
     ctx, shard = call.ctx, call.ctx.shard_of(symbol)
     spot = (x.symbol for x in call.pairs.last_listed() if x.instrument.currency == asset)
@@ -201,7 +201,7 @@ async def _send_home(call: Caller, symbol: str, asset: str, amount: str, key: st
         log.warning("returned margin may still be on shard %s: %s", shard.name, error)
 
 
-async def _transfer_id(call: Caller, symbol: str, amount: str) -> int:
+async def _transfer_id(call: BinanceCall, symbol: str, amount: str) -> int:
     """For a retry: the newest such transfer, or 0. An error would cause a second one."""
     try:
         rows = await income_rows(call, Window(limit=100), symbol, [perps.INCOME_KIND_TRANSFER])
@@ -212,7 +212,7 @@ async def _transfer_id(call: Caller, symbol: str, amount: str) -> int:
 
 
 @endpoint("GET /sapi/v1/asset/transfer", "", Permission.ACCOUNT_READ)
-async def transfers(call: Caller, params: Transfers) -> Json:
+async def transfers(call: BinanceCall, params: Transfers) -> Json:
     """Past transfers, newest first."""
     sign = _direction(params.type)
     window = Window(start_time=params.start_time, end_time=params.end_time, limit=TRANSFERS_MAX + 1)
@@ -235,13 +235,13 @@ async def transfers(call: Caller, params: Transfers) -> Json:
 
 
 @endpoint("GET /fapi/v1/multiAssetsMargin", "", Permission.ACCOUNT_READ)
-async def asset_mode(_: Caller) -> Json:
+async def asset_mode(_: BinanceCall) -> Json:
     """Only a perpetual's own currency is margin."""
     return {"multiAssetsMargin": False}
 
 
 @endpoint("POST /fapi/v1/multiAssetsMargin", "", Permission.TRADE)
-async def set_asset_mode(_: Caller, params: AssetMode) -> Json:
+async def set_asset_mode(_: BinanceCall, params: AssetMode) -> Json:
     """Confirm single-asset mode."""
     if params.multi_assets_margin:
         raise not_served("multi-assets mode")

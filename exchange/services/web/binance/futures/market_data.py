@@ -22,7 +22,7 @@ from exchange.model.orders.order_limits import CONTINGENT_MAX
 from exchange.model.units import NS_PER_MS, NS_PER_S
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import depth, klines
-from exchange.services.web.binance.endpoints import Caller, Json, endpoint
+from exchange.services.web.binance.endpoints import BinanceCall, Json, endpoint
 from exchange.services.web.binance.exchange_info import size_filters
 from exchange.services.web.binance.futures.contracts import contracts, number
 from exchange.services.web.binance.futures.order_views import ALGO_TYPES, LIFETIMES
@@ -33,7 +33,7 @@ from exchange.services.web.binance.selection import AnySymbol, OneSymbol, status
 from exchange.services.web.binance.shapes import Updates, abbreviated, event
 from exchange.services.web.binance.streams import topic_name
 from exchange.services.web.decoding import convert
-from exchange.services.web.streaming.topic import Source, Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicSource, TopicUpdate
 
 NO_DELIVERY_NS = 4_133_404_800_000 * NS_PER_MS
 """The delivery date by which clients recognise a perpetual."""
@@ -45,7 +45,7 @@ MARK = "p=markPrice i=indexPrice P=estimatedSettlePrice r=lastFundingRate T=next
 
 
 @endpoint("GET /fapi/v1/exchangeInfo")
-async def exchange_info(call: Caller) -> Json:
+async def exchange_info(call: BinanceCall) -> Json:
     """The perpetuals and their filters. It needs no other shard, since spot clients load it too."""
     pairs, directory = await call.pairs.listed(), call.ctx.directory
     starts = await asyncio.gather(*(onboard_ns(call, pair) for pair in pairs))
@@ -105,7 +105,7 @@ def _symbol(pair: Pair, terms: PerpetualTerms, start_ns: int) -> Json:
 
 
 @endpoint("GET /fapi/v1/leverageBracket", "", Permission.ACCOUNT_READ)
-async def brackets(call: Caller, params: AnySymbol) -> list[Json]:
+async def brackets(call: BinanceCall, params: AnySymbol) -> list[Json]:
     """The margin tiers."""
     rows = await contracts(call.ctx.client, call.pairs, params.symbol)
     return [{"symbol": pair.name, "brackets": _brackets(row.terms)} for pair, row in rows]
@@ -127,32 +127,32 @@ def _brackets(terms: perps.PerpetualTerms) -> list[Json]:
 
 
 @endpoint("GET /fapi/v1/depth", "depth")
-async def order_book(call: Caller, params: depth.Depth) -> Json:
+async def order_book(call: BinanceCall, params: depth.Depth) -> Json:
     """The book, with its time."""
     return await depth.depth(call, params) | dict.fromkeys("ET", call.style.now())
 
 
 @endpoint("GET /fapi/v1/klines")
-async def candles(call: Caller, params: Klines) -> list[list[object]]:
+async def candles(call: BinanceCall, params: Klines) -> list[list[object]]:
     """The klines of trades."""
     return await klines.klines(call, params)
 
 
 @endpoint("GET /fapi/v1/continuousKlines")
-async def continuous_candles(call: Caller, params: Json) -> list[list[object]]:
+async def continuous_candles(call: BinanceCall, params: Json) -> list[list[object]]:
     """The klines of a continuous contract: those of trades, as a perpetual never rolls over."""
     one_of(params.pop("contractType", "PERPETUAL"), ["PERPETUAL"], "contractType")
     return await klines.klines(call, _of_pair(params))
 
 
 @endpoint("GET /fapi/v1/markPriceKlines")
-async def mark_candles(call: Caller, params: Klines) -> list[list[object]]:
+async def mark_candles(call: BinanceCall, params: Klines) -> list[list[object]]:
     """The klines of the mark."""
     return await klines.klines(call, params, CANDLE_BASIS_MARK)
 
 
 @endpoint("GET /fapi/v1/indexPriceKlines")
-async def index_candles(call: Caller, params: Json) -> list[list[object]]:
+async def index_candles(call: BinanceCall, params: Json) -> list[list[object]]:
     """The klines of the index."""
     return await klines.klines(call, _of_pair(params), CANDLE_BASIS_INDEX)
 
@@ -179,14 +179,14 @@ def _mark(pair: Pair, row: perps.Perpetual) -> Json:
 
 
 @endpoint("GET /fapi/v1/premiumIndex")
-async def marks(call: Caller, params: AnySymbol) -> object:
+async def marks(call: BinanceCall, params: AnySymbol) -> object:
     """Mark, index and funding rate."""
     rows = [_mark(*one) for one in await contracts(call.ctx.client, call.pairs, params.symbol)]
     return rows[0] if params.symbol else rows
 
 
 @endpoint("GET /fapi/v1/fundingInfo")
-async def funding_terms(call: Caller) -> list[Json]:
+async def funding_terms(call: BinanceCall) -> list[Json]:
     """The funding caps and intervals. Clients take only whole hours, so those are rounded up."""
     return [
         {
@@ -201,7 +201,7 @@ async def funding_terms(call: Caller) -> list[Json]:
 
 
 @endpoint("GET /fapi/v1/openInterest")
-async def open_interest(call: Caller, params: OneSymbol) -> Json:
+async def open_interest(call: BinanceCall, params: OneSymbol) -> Json:
     """The sum of the long positions."""
     pair, style = await call.pairs.get(params.symbol), call.style
     (row,) = await call.ctx.client.perpetuals([pair.symbol])
@@ -212,12 +212,12 @@ async def open_interest(call: Caller, params: OneSymbol) -> Json:
     }
 
 
-async def mark_source(pairs: Pairs, stream: str) -> Source | None:
+async def mark_source(pairs: Pairs, stream: str) -> TopicSource | None:
     """The source of a `markPrice` stream; None for any other name."""
     if not (found := MARK_STREAM.fullmatch(stream)):
         return None
     symbol = await pairs.filter(found[1] or "")
-    return Source(
+    return TopicSource(
         topic_name(pairs, f"{symbol}@markPrice"),
         partial(_mark_updates, pairs, symbol),
         lambda update, _: [update.data] if update.data and not symbol else update.data,
@@ -228,7 +228,7 @@ async def mark_source(pairs: Pairs, stream: str) -> Source | None:
 async def _mark_updates(pairs: Pairs, symbol: str, topic: Topic) -> Updates:
     """A stale mark is not repeated, so that clients notice."""
     while True:
-        yield Update(
+        yield TopicUpdate(
             [
                 event("markPriceUpdate", pair) | abbreviated(_mark(pair, row), MARK)
                 for pair, row in await contracts(topic.client, pairs, symbol)

@@ -9,27 +9,29 @@ from functools import partial
 
 from exchange.model.enums import Side
 from exchange.model.event import OrderState
-from exchange.services.web.binance.endpoints import Caller, Json
+from exchange.services.web.binance.endpoints import BinanceCall, Json
 from exchange.services.web.binance.futures.market_data import mark_source
 from exchange.services.web.binance.movements import EVERYONE, Liquidations, Movement
 from exchange.services.web.binance.pairs import Pair, Pairs
 from exchange.services.web.binance.shapes import Updates
 from exchange.services.web.binance.streams import market_source, new_events, quote_event, topic_name
-from exchange.services.web.streaming.topic import Source, Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicSource, TopicUpdate
 from exchange.services.web.streaming.upstream import paced
 
 LIQUIDATIONS_S = 1.0
 
 
-async def futures_source(call: Caller, stream: str) -> Source | None:
+async def futures_source(call: BinanceCall, stream: str) -> TopicSource | None:
     """The source of such a stream; None for any other name."""
     pairs = call.pairs
     if stream == "!bookTicker":
-        return Source(topic_name(pairs, stream), partial(_quotes, pairs), _changed, conflate=True)
+        return TopicSource(
+            topic_name(pairs, stream), partial(_quotes, pairs), _changed, conflate=True
+        )
     if found := re.fullmatch(r"!forceOrder@arr|([^@]+)@forceOrder", stream):
         symbol = await pairs.filter(found[1] or "")
         produce = partial(_liquidations, call.gateway.liquidations, pairs, symbol)
-        return Source(
+        return TopicSource(
             topic_name(pairs, f"{symbol}@forceOrder"), produce, new_events, conflate=False
         )
     if found := re.fullmatch(r"([^@]+)_(?i:perpetual)@continuousKline_(\w+)", stream):
@@ -38,14 +40,14 @@ async def futures_source(call: Caller, stream: str) -> Source | None:
     return await mark_source(pairs, stream)
 
 
-def _continuous(update: Update, before: Update | None) -> list[Json]:
+def _continuous(update: TopicUpdate, before: TopicUpdate | None) -> list[Json]:
     return [
         {"e": "continuous_kline", "E": row["E"], "ps": row["s"], "ct": "PERPETUAL", "k": row["k"]}
         for row in (update.data if before else update.data[-1:])
     ]
 
 
-def _changed(update: Update, before: Update | None) -> list[object]:
+def _changed(update: TopicUpdate, before: TopicUpdate | None) -> list[object]:
     return list(update.data if before else update.snapshot)
 
 
@@ -59,7 +61,7 @@ async def _quotes(pairs: Pairs, topic: Topic) -> Updates:
                 if (pair := await pairs.served(row.symbol)) and pair.is_listed
             }
             known |= changed
-            yield Update(list(changed.values()), snapshot=list(known.values()))
+            yield TopicUpdate(list(changed.values()), snapshot=list(known.values()))
 
 
 async def _liquidations(feed: Liquidations, pairs: Pairs, symbol: str, _: Topic) -> Updates:
@@ -69,7 +71,7 @@ async def _liquidations(feed: Liquidations, pairs: Pairs, symbol: str, _: Topic)
             latest = {one.symbol: one for one in queue if symbol in {"", one.symbol}}
             queue.clear()
             found = [(await pairs.served(name), one) for name, one in latest.items()]
-            yield Update([_force_order(pair, one) for pair, one in found if pair])
+            yield TopicUpdate([_force_order(pair, one) for pair, one in found if pair])
             await asyncio.sleep(LIQUIDATIONS_S)
 
 

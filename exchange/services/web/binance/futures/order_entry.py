@@ -17,17 +17,17 @@ from exchange.model.notation.spelling import one_of
 from exchange.protocols.gateway_link.reports import AnyReport
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import orders
-from exchange.services.web.binance.endpoints import Caller, Json, endpoint
+from exchange.services.web.binance.endpoints import BinanceCall, Json, endpoint
 from exchange.services.web.binance.errors import (
     CANCEL_REJECTED,
     ORDER_REJECTED,
-    Refusal,
+    BinanceError,
     binance_error,
     futures_problem,
 )
 from exchange.services.web.binance.futures.order_views import is_released, order_view
 from exchange.services.web.binance.futures.position_mode import require_mode, require_rules
-from exchange.services.web.binance.futures.tickets import Ticket
+from exchange.services.web.binance.futures.tickets import FuturesOrderParams
 from exchange.services.web.binance.pairs import Pair
 from exchange.services.web.binance.selection import AnySymbol, OneSymbol
 from exchange.services.web.decoding import Amount, ClientId, Id, Name, Params, convert, json_object
@@ -49,7 +49,7 @@ class OrderRef(OneSymbol, frozen=True):
     order_id: Id | None = None
     orig_client_order_id: ClientId = ""
 
-    async def find(self, call: Caller) -> tuple[Pair, OrderRecord]:
+    async def find(self, call: BinanceCall) -> tuple[Pair, OrderRecord]:
         """The order and its instrument."""
         pair = await call.pairs.get(self.symbol)
         record = await find(call, pair.symbol, self.order_id, self.orig_client_order_id)
@@ -58,7 +58,7 @@ class OrderRef(OneSymbol, frozen=True):
         return pair, record
 
 
-class Change(OrderRef, frozen=True, kw_only=True):
+class ModifyOrder(OrderRef, frozen=True, kw_only=True):
     """Parameters that modify a Binance futures order's total quantity and price.
 
     `modifyId` is only echoed.
@@ -72,13 +72,13 @@ class Change(OrderRef, frozen=True, kw_only=True):
     modify_id: Id | None = None
 
 
-class Batch(Params, frozen=True):
+class BatchOrders(Params, frozen=True):
     """Parameters of a batch of Binance futures orders: a JSON array of requests."""
 
     batch_orders: str
 
 
-class Cancels(Params, frozen=True):
+class BatchCancel(Params, frozen=True):
     """Parameters of a batch cancel of Binance futures orders: JSON arrays of ids.
 
     Clients differ in the case of these names.
@@ -90,9 +90,9 @@ class Cancels(Params, frozen=True):
 
 
 @endpoint("POST /fapi/v1/order", "order.place", Permission.TRADE, ORDER_REJECTED)
-async def place(call: Caller, params: Json) -> Json:
+async def place(call: BinanceCall, params: Json) -> Json:
     """Place an order."""
-    ticket = Ticket.of(params)
+    ticket = FuturesOrderParams.of(params)
     pair = await call.pairs.get(ticket.symbol)
     command = ticket.command(pair, call.account())
     await require_rules(call, pair.symbol, command.terms.position_side)
@@ -101,9 +101,9 @@ async def place(call: Caller, params: Json) -> Json:
 
 
 @endpoint("POST /fapi/v1/order/test", "", Permission.TRADE)
-async def try_out(call: Caller, params: Json) -> Json:
+async def try_out(call: BinanceCall, params: Json) -> Json:
     """Check an order's parameters and filters, but not the account's margin."""
-    ticket = Ticket.of(params)
+    ticket = FuturesOrderParams.of(params)
     pair = await call.pairs.get(ticket.symbol)
     check_filters(pair, command := ticket.command(pair, call.account()))
     await require_mode(call, command.terms.position_side)
@@ -111,12 +111,12 @@ async def try_out(call: Caller, params: Json) -> Json:
 
 
 @endpoint("PUT /fapi/v1/order", "order.modify", Permission.TRADE, ORDER_REJECTED)
-async def modify(call: Caller, params: Change) -> Json:
+async def modify(call: BinanceCall, params: ModifyOrder) -> Json:
     """Change a limit order. It keeps both its ids."""
     pair, record = await params.find(call)
     order = record.order
     if not order.leaves_qty:
-        raise Refusal(-2013, "TOO_LATE", (await too_late(call.markets, record)).detail)
+        raise BinanceError(-2013, "TOO_LATE", (await too_late(call.markets, record)).detail)
     if one_of(params.side, Side.__members__, "side") != Side(order.side).name:
         raise invalid("side", f"the order's side is {Side(order.side).name}, and cannot change")
     if params.reduce_only not in {None, bool(order.flags & OrderFlag.REDUCE_ONLY)}:
@@ -128,7 +128,7 @@ async def modify(call: Caller, params: Change) -> Json:
 
 
 @endpoint("DELETE /fapi/v1/order", "order.cancel", Permission.TRADE, CANCEL_REJECTED)
-async def cancel(call: Caller, params: OrderRef) -> Json:
+async def cancel(call: BinanceCall, params: OrderRef) -> Json:
     """Cancel an order."""
     pair, record = await params.find(call)
     return _changed(pair, record.order, await withdraw(call, record))
@@ -140,14 +140,14 @@ def _changed(pair: Pair, order: Order, report: AnyReport) -> Json:
 
 
 @endpoint("GET /fapi/v1/order", "order.status", Permission.ACCOUNT_READ)
-async def query(call: Caller, params: OrderRef) -> Json:
+async def query(call: BinanceCall, params: OrderRef) -> Json:
     """One order."""
     pair, record = await params.find(call)
     return order_view(pair, record.order, record.cancel_reason)
 
 
 @endpoint("GET /fapi/v1/openOrder", "", Permission.ACCOUNT_READ)
-async def query_open(call: Caller, params: OrderRef) -> Json:
+async def query_open(call: BinanceCall, params: OrderRef) -> Json:
     """One order that can still trade."""
     pair, record = await params.find(call)
     if not record.order.leaves_qty:
@@ -155,7 +155,9 @@ async def query_open(call: Caller, params: OrderRef) -> Json:
     return order_view(pair, record.order)
 
 
-async def live_orders(call: Caller, symbol: str, *, released: bool) -> list[tuple[Pair, Order]]:
+async def live_orders(
+    call: BinanceCall, symbol: str, *, released: bool
+) -> list[tuple[Pair, Order]]:
     """The open orders in perpetuals: those in the book, or those that wait for a trigger."""
     return [
         (pair, row)
@@ -165,12 +167,12 @@ async def live_orders(call: Caller, symbol: str, *, released: bool) -> list[tupl
 
 
 @endpoint("GET /fapi/v1/openOrders", "", Permission.ACCOUNT_READ)
-async def open_orders(call: Caller, params: AnySymbol) -> list[Json]:
+async def open_orders(call: BinanceCall, params: AnySymbol) -> list[Json]:
     """The orders in the book."""
     return [order_view(*one) for one in await live_orders(call, params.symbol, released=True)]
 
 
-async def cancel_live(call: Caller, symbol: str, *, released: bool) -> Json:
+async def cancel_live(call: BinanceCall, symbol: str, *, released: bool) -> Json:
     """Cancel `live_orders` one by one, because a mass cancel would take both kinds."""
 
     async def cancel_one(row: Order) -> None:
@@ -187,7 +189,7 @@ async def cancel_live(call: Caller, symbol: str, *, released: bool) -> Json:
 
 
 @endpoint("DELETE /fapi/v1/allOpenOrders", "", Permission.TRADE, CANCEL_REJECTED)
-async def cancel_all(call: Caller, params: OneSymbol) -> Json:
+async def cancel_all(call: BinanceCall, params: OneSymbol) -> Json:
     """Cancel the orders in one book. Waiting stops stay."""
     return await cancel_live(call, params.symbol, released=True)
 
@@ -219,23 +221,23 @@ async def _each(
 
 
 @endpoint("POST /fapi/v1/batchOrders", "", Permission.TRADE, ORDER_REJECTED)
-async def place_batch(call: Caller, params: Batch) -> list[Json]:
+async def place_batch(call: BinanceCall, params: BatchOrders) -> list[Json]:
     """Place several orders."""
     requests = _array(params.batch_orders, "batchOrders", dict, BATCH_MAX)
     return await _each(requests, partial(place, call), ORDER_REJECTED)
 
 
 @endpoint("PUT /fapi/v1/batchOrders", "", Permission.TRADE, ORDER_REJECTED)
-async def modify_batch(call: Caller, params: Batch) -> list[Json]:
+async def modify_batch(call: BinanceCall, params: BatchOrders) -> list[Json]:
     """Change several orders."""
     requests = _array(params.batch_orders, "batchOrders", dict, BATCH_MAX)
-    return await _each(requests, lambda x: modify(call, convert(x, Change)), ORDER_REJECTED)
+    return await _each(requests, lambda x: modify(call, convert(x, ModifyOrder)), ORDER_REJECTED)
 
 
 @endpoint("DELETE /fapi/v1/batchOrders", "", Permission.TRADE, CANCEL_REJECTED)
-async def cancel_batch(call: Caller, params: Json) -> list[Json]:
+async def cancel_batch(call: BinanceCall, params: Json) -> list[Json]:
     """Cancel several orders."""
-    given = convert({name.lower(): value for name, value in params.items()}, Cancels)
+    given = convert({name.lower(): value for name, value in params.items()}, BatchCancel)
     if bool(given.orderidlist) == bool(given.origclientorderidlist):
         raise invalid("orderIdList", "it or origClientOrderIdList is required, but not both")
     field = "orderId" if given.orderidlist else "origClientOrderId"

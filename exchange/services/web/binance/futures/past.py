@@ -14,7 +14,7 @@ from exchange.client import ClientError
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.venue.editions import default_of
 from exchange.services.web.binance import klines
-from exchange.services.web.binance.endpoints import Caller, Json, end_ns, endpoint, start_ns
+from exchange.services.web.binance.endpoints import BinanceCall, Json, end_ns, endpoint, start_ns
 from exchange.services.web.binance.intervals import Interval
 from exchange.services.web.binance.pairs import PLACES, Pair
 from exchange.services.web.binance.selection import Period
@@ -29,7 +29,7 @@ class OpenInterest(Period, frozen=True, kw_only=True):
     limit: Annotated[int, msgspec.Meta(ge=1, le=500)] = 30
 
 
-async def onboard_ns(call: Caller, pair: Pair) -> int:
+async def onboard_ns(call: BinanceCall, pair: Pair) -> int:
     """The minute of the first trade, else of the first mark, else the present.
 
     It is 0 while the market data service does not answer, since clients must still load markets.
@@ -52,7 +52,7 @@ async def onboard_ns(call: Caller, pair: Pair) -> int:
 
 
 @endpoint("GET /futures/data/openInterestHist")
-async def open_interest_history(call: Caller, params: OpenInterest) -> list[Json]:
+async def open_interest_history(call: BinanceCall, params: OpenInterest) -> list[Json]:
     """The sum of the long positions at the end of each period, and its value at the mark."""
     pair, interval = await call.pairs.get(params.symbol), Interval.of(params.period)
     client, end = call.ctx.reader, time.time_ns()

@@ -11,8 +11,8 @@ from exchange.model.orders.forced import forced_cause
 from exchange.model.orders.position_side import position_side_of
 from exchange.model.versions.rules_version import RULES_12
 from exchange.services.runtime import Permission
-from exchange.services.web.binance.endpoints import Caller, Json, endpoint
-from exchange.services.web.binance.errors import Refusal
+from exchange.services.web.binance.endpoints import BinanceCall, Json, endpoint
+from exchange.services.web.binance.errors import BinanceError
 from exchange.services.web.decoding import Params
 from exchange.services.web.trading.account import account_of
 from exchange.services.web.trading.tags import FUTURES_KINDS, Row, read_tags
@@ -37,7 +37,7 @@ def side_named(name: str) -> int:
     """The `PositionSide` of a request; 0 for BOTH."""
     if (side := _SIDES.get(name.upper())) is None:
         detail = f"positionSide: {name!r} is neither BOTH nor, for hedge mode, LONG or SHORT"
-        raise Refusal(_MISMATCH, "INVALID_FIELD", detail)
+        raise BinanceError(_MISMATCH, "INVALID_FIELD", detail)
     return side
 
 
@@ -49,13 +49,13 @@ def side_of(row: Row) -> int:
     return position_side_of(row.side, row.flags) if is_hedged else 0
 
 
-async def is_hedged(call: Caller) -> bool:
+async def is_hedged(call: BinanceCall) -> bool:
     """Whether the caller's account is in hedge mode."""
     state = await call.client.perpetual_account(account_of(call))
     return bool(state.position_mode == perps.POSITION_MODE_HEDGE)
 
 
-async def sides_of_fills(call: Caller, fills: list[ExecutionReport]) -> dict[int, int]:
+async def sides_of_fills(call: BinanceCall, fills: list[ExecutionReport]) -> dict[int, int]:
     """By order id. In hedge mode, the orders of other interfaces are looked up."""
     sides = {fill.order_id: side_of(fill) for fill in fills}
     unknown = {
@@ -75,32 +75,32 @@ def require_one_way(position_side: str) -> None:
         raise _mismatch(side)
 
 
-async def require_rules(call: Caller, symbol: str, side: int) -> None:
+async def require_rules(call: BinanceCall, symbol: str, side: int) -> None:
     """Under older rules every account is in one-way mode, which the engine cannot say itself."""
     if side and not await call.gateway.rules.reaches(call.ctx.shard_of(symbol), RULES_12):
         require_one_way(SIDE_NAMES[side])
 
 
-async def require_mode(call: Caller, side: int) -> None:
+async def require_mode(call: BinanceCall, side: int) -> None:
     """For a request that does not reach the engine."""
     if bool(side) != await is_hedged(call):
         raise _mismatch(side)
 
 
-def _mismatch(side: int) -> Refusal:
+def _mismatch(side: int) -> BinanceError:
     problem = "needs hedge mode; send BOTH" if side else "is for one-way mode; send LONG or SHORT"
     detail = f"positionSide: {SIDE_NAMES[side]} {problem}"
-    return Refusal(_MISMATCH, "POSITION_SIDE_MISMATCH", detail)
+    return BinanceError(_MISMATCH, "POSITION_SIDE_MISMATCH", detail)
 
 
 @endpoint("GET /fapi/v1/positionSide/dual", "", Permission.ACCOUNT_READ)
-async def position_mode(call: Caller) -> Json:
+async def position_mode(call: BinanceCall) -> Json:
     """Whether the account has a long and a short in each perpetual."""
     return {"dualSidePosition": await is_hedged(call)}
 
 
 @endpoint("POST /fapi/v1/positionSide/dual", "", Permission.TRADE)
-async def set_position_mode(call: Caller, params: PositionMode) -> Json:
+async def set_position_mode(call: BinanceCall, params: PositionMode) -> Json:
     """Clients set their mode at the start, and expect -4059 if it is on."""
     mode = "hedge" if params.dual_side_position else "one_way"
     try:
@@ -110,5 +110,5 @@ async def set_position_mode(call: Caller, params: PositionMode) -> Json:
         if (reason := "NO_CHANGE" if is_so else error.reason) not in _REFUSALS:
             raise
         code, sentence = _REFUSALS[reason]
-        raise Refusal(code, reason, sentence or error.fault.message) from None
+        raise BinanceError(code, reason, sentence or error.fault.message) from None
     return {"code": 200, "msg": "success"}

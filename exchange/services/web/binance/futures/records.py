@@ -19,7 +19,7 @@ from exchange.model.orders.forced import FORCED_SOURCES
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.services.runtime import Permission
 from exchange.services.web.binance import history
-from exchange.services.web.binance.endpoints import Caller, Json, end_ns, endpoint, start_ns
+from exchange.services.web.binance.endpoints import BinanceCall, Json, end_ns, endpoint, start_ns
 from exchange.services.web.binance.futures.contracts import total
 from exchange.services.web.binance.futures.order_views import (
     is_algo,
@@ -53,31 +53,31 @@ Profits = dict[tuple[int, int], str]
 """Realised P&L by trade id and side."""
 
 
-class Search(Window, frozen=True, kw_only=True):
+class FuturesHistoryQuery(Window, frozen=True, kw_only=True):
     """Base parameters of Binance's futures history requests: a period and a symbol, or all."""
 
     symbol: Name = ""
 
 
-class Orders(Search, frozen=True):
+class Orders(FuturesHistoryQuery, frozen=True):
     """Parameters of the request for past Binance futures orders, by time or from an id on."""
 
     order_id: Annotated[int, msgspec.Meta(ge=0, le=INT64_MAX)] | None = None
 
 
-class AlgoOrders(Search, frozen=True):
+class AlgoOrders(FuturesHistoryQuery, frozen=True):
     """Parameters of the request for past Binance algo orders, by time or from an id on."""
 
     algo_id: Annotated[int, msgspec.Meta(ge=0, le=INT64_MAX)] | None = None
 
 
-class ForcedOrders(Search, frozen=True):
+class ForcedOrders(FuturesHistoryQuery, frozen=True):
     """Parameters of Binance's request for an account's liquidations and deleveragings."""
 
     auto_close_type: Literal["LIQUIDATION", "ADL"] | None = None
 
 
-class Income(Search, frozen=True):
+class Income(FuturesHistoryQuery, frozen=True):
     """Parameters of Binance's request for futures income of one type, or of all."""
 
     income_type: Name = ""
@@ -85,7 +85,10 @@ class Income(Search, frozen=True):
 
 
 async def _orders(
-    call: Caller, params: Search, is_wanted: Callable[[Order], bool], **filters: Any
+    call: BinanceCall,
+    params: FuturesHistoryQuery,
+    is_wanted: Callable[[Order], bool],
+    **filters: Any,
 ) -> list[tuple[Pair, OrderRecord]]:
     """The wanted orders of a period, oldest first. The store has no index of their kinds."""
     symbol = await call.pairs.filter(params.symbol)
@@ -110,21 +113,21 @@ async def _orders(
 
 
 @endpoint("GET /fapi/v1/allOrders", "", Permission.ACCOUNT_READ)
-async def all_orders(call: Caller, params: Orders) -> list[Json]:
+async def all_orders(call: BinanceCall, params: Orders) -> list[Json]:
     """Open and finished orders."""
     rows = await _orders(call, params, is_released, from_order_id=params.order_id)
     return [order_view(pair, row.order, row.cancel_reason) for pair, row in rows]
 
 
 @endpoint("GET /fapi/v1/allAlgoOrders", "", Permission.ACCOUNT_READ)
-async def all_algo_orders(call: Caller, params: AlgoOrders) -> list[Json]:
+async def all_algo_orders(call: BinanceCall, params: AlgoOrders) -> list[Json]:
     """Open and finished algo orders."""
     rows = await _orders(call, params, is_algo, from_order_id=params.algo_id)
     return [stored_algo_view(*one) for one in rows]
 
 
 @endpoint("GET /fapi/v1/forceOrders", "", Permission.ACCOUNT_READ)
-async def forced_orders(call: Caller, params: ForcedOrders) -> list[Json]:
+async def forced_orders(call: BinanceCall, params: ForcedOrders) -> list[Json]:
     """The orders with which the venue has reduced the account's positions."""
     sources = {params.auto_close_type.lower()} if params.auto_close_type else {*FORCED_SOURCES}
     rows = await _orders(call, params, lambda row: row.source in sources, executed_only=True)
@@ -155,7 +158,7 @@ async def _within(read: Callable[..., Awaitable[list[Any]]], window: Window) -> 
 
 
 async def realised(
-    call: Caller, client: AsyncClient, fills: list[ExecutionReport], symbol: str
+    call: BinanceCall, client: AsyncClient, fills: list[ExecutionReport], symbol: str
 ) -> Profits:
     """The P&L of fills in one perpetual. Of a self-trade, the first side has it all."""
     if not (times := [fill.transact_time.ToNanoseconds() for fill in fills]):
@@ -179,7 +182,7 @@ async def realised(
 
 
 @endpoint("GET /fapi/v1/userTrades", "", Permission.ACCOUNT_READ)
-async def user_trades(call: Caller, params: history.MyTrades) -> list[Json]:
+async def user_trades(call: BinanceCall, params: history.MyTrades) -> list[Json]:
     """Fills as they stand. The P&L of one that is older than the node's events is null."""
     pair = await call.pairs.get(params.symbol)
     fills = [report for _, report in await history.fills(call, params)]
@@ -207,13 +210,13 @@ def _kept(window: Window) -> slice:
     return slice(-window.limit, None) if window.start_time is None else slice(window.limit)
 
 
-def transaction_id(call: Caller, symbol: str, seq: int) -> int:
+def transaction_id(call: BinanceCall, symbol: str, seq: int) -> int:
     """An event's number, made unique among the shards."""
     return call.ctx.shard_of(symbol).id_base + seq
 
 
 async def income_rows(
-    call: Caller, window: Window, symbol: str, kinds: list[perps.IncomeKind]
+    call: BinanceCall, window: Window, symbol: str, kinds: list[perps.IncomeKind]
 ) -> list[perps.PerpetualIncome]:
     """The income of some kinds, oldest first."""
     read = partial(call.client.perpetual_income, account_of(call), symbol=symbol)
@@ -222,7 +225,7 @@ async def income_rows(
 
 
 @endpoint("GET /fapi/v1/income", "", Permission.ACCOUNT_READ)
-async def income(call: Caller, params: Income) -> list[Json]:
+async def income(call: BinanceCall, params: Income) -> list[Json]:
     """Everything that changed the wallet balance."""
     kinds = [perps.INCOME_KIND_UNSPECIFIED]
     if params.income_type:
@@ -249,7 +252,7 @@ async def income(call: Caller, params: Income) -> list[Json]:
 
 
 @endpoint("GET /fapi/v1/fundingRate")
-async def funding_rates(call: Caller, params: Search) -> list[Json]:
+async def funding_rates(call: BinanceCall, params: FuturesHistoryQuery) -> list[Json]:
     """Past funding rates, oldest first."""
     pairs = [await call.pairs.get(params.symbol)] if params.symbol else await call.pairs.listed()
     if len(pairs) * params.limit > SEARCHED_MAX:

@@ -15,7 +15,7 @@ from exchange.services.web.binance.endpoints import Json, Moment, start_ns
 from exchange.services.web.binance.errors import (
     NOT_REQUIRED,
     UNSUPPORTED_COMBINATION,
-    Refusal,
+    BinanceError,
     not_served,
 )
 from exchange.services.web.binance.futures.order_views import (
@@ -62,10 +62,10 @@ class _Terms(OneSymbol, frozen=True):
             return self.reduce_only or self.close_position
         if self.reduce_only is not None:
             detail = "reduceOnly: is not taken in hedge mode, where side and positionSide say it"
-            raise Refusal(NOT_REQUIRED, "INVALID_FIELD", detail)
+            raise BinanceError(NOT_REQUIRED, "INVALID_FIELD", detail)
         if self.close_position and not closes(side, held):
             detail = f"closePosition: a {side.name} opens the {SIDE_NAMES[held]} position"
-            raise Refusal(UNSUPPORTED_COMBINATION, "INVALID_COMBINATION", detail)
+            raise BinanceError(UNSUPPORTED_COMBINATION, "INVALID_COMBINATION", detail)
         return closes(side, held)
 
     def _command(self, pair: Pair, account: str, **own: Any) -> pb.NewOrder:
@@ -102,16 +102,18 @@ class _Terms(OneSymbol, frozen=True):
         return command
 
 
-class Ticket(_Terms, frozen=True):
+class FuturesOrderParams(_Terms, frozen=True):
     """Parameters of a new limit or market order on Binance's futures API."""
 
     new_client_order_id: ClientId = ""
 
     @classmethod
-    def of(cls, fields: Json) -> Ticket:
+    def of(cls, fields: Json) -> FuturesOrderParams:
         """Older clients send conditional orders here, with parameters of their own."""
         if (kind := str(fields.get("type")).upper()) in ALGO_TYPES:
-            raise Refusal(-4120, "INVALID_FIELD", f"type: send {kind} to POST /fapi/v1/algoOrder")
+            raise BinanceError(
+                -4120, "INVALID_FIELD", f"type: send {kind} to POST /fapi/v1/algoOrder"
+            )
         return convert(fields, cls)
 
     def command(self, pair: Pair, account: str) -> pb.NewOrder:
@@ -129,7 +131,7 @@ class Ticket(_Terms, frozen=True):
         )
 
 
-class AlgoTicket(_Terms, frozen=True):
+class AlgoOrderParams(_Terms, frozen=True):
     """Parameters of a new stop, take-profit or trailing stop order on Binance's futures API."""
 
     algo_type: Literal["CONDITIONAL"] = "CONDITIONAL"

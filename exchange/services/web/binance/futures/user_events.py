@@ -13,7 +13,7 @@ from exchange.model.money.risk_event import VariationSettled
 from exchange.model.orders.forced import LIQUIDATION
 from exchange.rpc.translate.money import cash_text
 from exchange.services.runtime.shard import while_up
-from exchange.services.web.binance.endpoints import Caller, Json
+from exchange.services.web.binance.endpoints import BinanceCall, Json
 from exchange.services.web.binance.futures.contracts import asset_view, position_view
 from exchange.services.web.binance.futures.order_views import algo_view, is_algo, order_view
 from exchange.services.web.binance.futures.records import Profits, realised
@@ -23,7 +23,7 @@ from exchange.services.web.binance.order_shapes import fill_fields, forced_field
 from exchange.services.web.binance.pairs import Pair, Style
 from exchange.services.web.binance.shapes import Updates, abbreviated
 from exchange.services.web.market.account_views import new_reports
-from exchange.services.web.streaming.topic import Topic, Update
+from exchange.services.web.streaming.topic import Topic, TopicUpdate
 from exchange.services.web.streaming.upstream import within
 from exchange.services.web.trading.account import account_of, own_account
 
@@ -70,7 +70,7 @@ def _event(style: Style, kind: str, ts_ns: int, **body: Json) -> Json:
     return {"e": kind, "E": style.now(), "T": style.time(ts_ns), **body}
 
 
-async def updates(call: Caller, topic: Topic) -> Updates:
+async def updates(call: BinanceCall, topic: Topic) -> Updates:
     """Orders, balances, positions and settings. After an outage, all balances are sent again."""
     account = own_account(call)
     causes = [_Cause("ADJUSTMENT", "", time.time_ns())] if topic.last else []
@@ -96,7 +96,7 @@ async def updates(call: Caller, topic: Topic) -> Updates:
                     causes += _causes(movement)
             if causes and (changes := await _account_events(call, topic, causes)) is not None:
                 events, causes = changes + events, []
-            yield Update(events, stream.next_seq - 1)
+            yield TopicUpdate(events, stream.next_seq - 1)
             rows = await within(stream, POLL_S)
 
 
@@ -117,7 +117,7 @@ def _sized(reports: list[ExecutionReport]) -> list[ExecutionReport]:
 
 
 async def _trades(
-    call: Caller, topic: Topic, reports: list[ExecutionReport]
+    call: BinanceCall, topic: Topic, reports: list[ExecutionReport]
 ) -> tuple[list[_Cause], Profits]:
     """One cause for each perpetual with fills, busts or corrections, and the P&L."""
     causes: list[_Cause] = []
@@ -154,7 +154,7 @@ def _order_events(
     return events
 
 
-async def _margin_calls(call: Caller, warning: MarginWarning, symbol: str) -> list[Json]:
+async def _margin_calls(call: BinanceCall, warning: MarginWarning, symbol: str) -> list[Json]:
     """The event with a pool's present positions, unless they are closed by now."""
     shard = call.ctx.shard_of(symbol)  # each has its own wallets
     state = await shard.if_up(
@@ -198,7 +198,9 @@ def _causes(movement: Movement[FuturesChange]) -> list[_Cause]:
     return [_Cause(reason, movement.symbol, movement.ts_ns, amount)]
 
 
-async def _account_events(call: Caller, topic: Topic, causes: list[_Cause]) -> list[Json] | None:
+async def _account_events(
+    call: BinanceCall, topic: Topic, causes: list[_Cause]
+) -> list[Json] | None:
     """Each cause with the present balance and position. None while a shard is down."""
     reading = topic.client.perpetual_account(account_of(call), member=call.member())
     if (state := await while_up(call.ctx.shards, reading)) is None:

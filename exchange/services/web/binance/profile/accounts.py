@@ -12,9 +12,9 @@ from exchange.api.v1.order_history_service_pb2 import GetOrderRecordRequest
 from exchange.client import ClientError
 from exchange.client.messages import Order
 from exchange.errors import ClientFault
-from exchange.services.web.binance.endpoints import Caller, Json
-from exchange.services.web.binance.profile.limits import Windows
-from exchange.services.web.binance.profile.settings import Limit
+from exchange.services.web.binance.endpoints import BinanceCall, Json
+from exchange.services.web.binance.profile.limits import RateWindows
+from exchange.services.web.binance.profile.settings import RateLimitRule
 from exchange.services.web.market.units import transact_ns
 from exchange.services.web.problems import Problem, problem_of
 from exchange.services.web.trading.tags import order_id
@@ -25,14 +25,14 @@ COUNTED = frozenset({"OUTCOME_UNKNOWN", "PARTLY_FAILED", "BOTH_FAILED"})
 """The errors after which an order counts. That of a cancel-replace does, even if not attempted."""
 
 
-class Account:
+class AccountUsage:
     """One account's order rate and amendment counts under the strict Binance profile.
 
     They are for either the spot or the futures API.
     """
 
-    def __init__(self, limits: Iterable[Limit], *, refuses: bool) -> None:
-        self.orders = Windows(limits, "ORDERS")
+    def __init__(self, limits: Iterable[RateLimitRule], *, refuses: bool) -> None:
+        self.orders = RateWindows(limits, "ORDERS")
         self.amends = Counter[int]()
         self._refuses = refuses
         self._unfilled: set[int] = set()
@@ -76,7 +76,7 @@ class Account:
         else:
             self._unfilled.add(order["orderId"])
 
-    async def catch_up(self, call: Caller, open_orders: Sequence[Order]) -> None:
+    async def catch_up(self, call: BinanceCall, open_orders: Sequence[Order]) -> None:
         """Learn which of those have traded or ended since."""
         by_id = {order_id(row): row for row in open_orders}
         self.amends = Counter({x: count for x, count in self.amends.items() if x in by_id})

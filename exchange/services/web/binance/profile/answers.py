@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from exchange.services.web.binance.endpoints import Json
-from exchange.services.web.binance.profile.settings import Filters, MarketRules, Settings
+from exchange.services.web.binance.profile.settings import Filters, MarketRules, ProfileSettings
 
 ACK = ("symbol", "orderId", "orderListId", "clientOrderId", "transactTime")
 FILL = ("price", "qty", "commission", "commissionAsset", "tradeId")
@@ -37,7 +37,7 @@ def symbol(row: Json, rules: MarketRules) -> Json:
     return row | rules.fields | status | {"filters": listed(rules.filters)}
 
 
-def my_filters(rules: MarketRules, settings: Settings) -> Json:
+def my_filters(rules: MarketRules, settings: ProfileSettings) -> Json:
     """The only answer that has the asset filters."""
     return {
         "exchangeFilters": listed(settings.exchange_filters),

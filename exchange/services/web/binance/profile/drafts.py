@@ -26,7 +26,7 @@ _FORMER_OCO = {
 }
 
 
-class Draft(NamedTuple):
+class OrderDraft(NamedTuple):
     """A Binance order as parsed for the filter checks. A missing or malformed number is None."""
 
     side: str
@@ -79,7 +79,7 @@ def field_name(route: str, prefix: str, name: str) -> str:
     return prefix + name[0].upper() + name[1:] if prefix else name
 
 
-def spot_draft(route: str, prefix: str, fields: Json) -> Draft:
+def spot_draft(route: str, prefix: str, fields: Json) -> OrderDraft:
     """One order of a spot request."""
 
     def given(name: str) -> object:
@@ -91,14 +91,14 @@ def spot_draft(route: str, prefix: str, fields: Json) -> Draft:
     names = "quantity", "price", "stopPrice", "icebergQty", "quoteOrderQty", "trailingDelta"
     quantity, price, stop, iceberg, amount, delta = (number(given(name)) for name in names)
     side = str(given("side")).upper()
-    return Draft(side, kind, quantity, price, stop, iceberg or None, amount, delta)
+    return OrderDraft(side, kind, quantity, price, stop, iceberg or None, amount, delta)
 
 
-def futures_draft(fields: Json) -> Draft:
+def futures_draft(fields: Json) -> OrderDraft:
     """An order in a perpetual. In hedge mode, one against its `positionSide` closes."""
     side, is_whole = str(fields.get("side")).upper(), is_true(fields, "closePosition")
     is_against = (side, fields.get("positionSide")) in (("SELL", "LONG"), ("BUY", "SHORT"))
-    return Draft(
+    return OrderDraft(
         side,
         str(fields.get("type")).upper(),
         None if is_whole else number(fields.get("quantity")),

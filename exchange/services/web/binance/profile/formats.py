@@ -10,9 +10,15 @@ from typing import cast
 
 from exchange.model.units import DAY_NS
 from exchange.services.runtime import Permission
-from exchange.services.web.binance.endpoints import SIGNING_FIELDS, Caller, Endpoint, Json, start_ns
-from exchange.services.web.binance.errors import BAD_COMBINATION, Refusal
-from exchange.services.web.binance.profile.settings import Settings
+from exchange.services.web.binance.endpoints import (
+    SIGNING_FIELDS,
+    BinanceCall,
+    Endpoint,
+    Json,
+    start_ns,
+)
+from exchange.services.web.binance.errors import BAD_COMBINATION, BinanceError
+from exchange.services.web.binance.profile.settings import ProfileSettings
 from exchange.services.web.binance.profile.weights import named_symbols, route_of, whole
 from exchange.services.web.problems import Problem
 
@@ -54,9 +60,9 @@ WINDOWS = {
 NOT_WITH_TIMES = {"GET myTrades": {"fromId", "orderId"}, "GET /fapi/v1/userTrades": {"fromId"}}
 
 
-def refused(number: int, rule: str, message: str, detail: str, status: int = 400) -> Refusal:
+def refused(number: int, rule: str, message: str, detail: str, status: int = 400) -> BinanceError:
     """An error with Binance's message. Its `detail` has the cause, and the name of the rule."""
-    refusal = Refusal(number, "BINANCE_PROFILE", message, status=status)
+    refusal = BinanceError(number, "BINANCE_PROFILE", message, status=status)
     refusal.cause = f"{detail} (rule {rule} of the Binance profile)"
     return refusal
 
@@ -67,7 +73,7 @@ def text_of(value: object) -> str:
     return f"{value:f}" if is_number else str(value)
 
 
-def _illegal(rule: str, name: str, value: object, form: re.Pattern[str]) -> Refusal:
+def _illegal(rule: str, name: str, value: object, form: re.Pattern[str]) -> BinanceError:
     message = (
         f"Illegal characters found in parameter '{name:.40}'; legal range is '{form.pattern}'."
     )
@@ -92,7 +98,7 @@ def _check_ids(fields: Json, *, is_futures: bool) -> None:
             raise _illegal("id_format", name, value, form)
 
 
-async def _check_symbols(call: Caller, fields: Json) -> None:
+async def _check_symbols(call: BinanceCall, fields: Json) -> None:
     """A symbol has only the spelling of `exchangeInfo`."""
     names = named_symbols(fields)
     for name in names:
@@ -112,7 +118,7 @@ async def _check_symbols(call: Caller, fields: Json) -> None:
         raise refused(-1151, "symbol_format", message, "name each symbol once")
 
 
-def _missing(name: str) -> Refusal:
+def _missing(name: str) -> BinanceError:
     message = f"Mandatory parameter '{name}' was not sent, was empty/null, or malformed."
     return refused(-1102, "parameters", message, f"{name} has no default")
 
@@ -170,7 +176,9 @@ def _check_window(route: str, fields: Json) -> None:
             raise refused(number, "query_windows", message, "ask for the period in parts")
 
 
-async def check(call: Caller, endpoint: Endpoint, fields: Json, settings: Settings) -> None:
+async def check(
+    call: BinanceCall, endpoint: Endpoint, fields: Json, settings: ProfileSettings
+) -> None:
     """Apply those of these rules that are on, to a request or to one order of a batch."""
     route, is_futures = route_of(endpoint), call.style.is_futures
     if settings.has("parameters") and is_futures:
@@ -187,7 +195,7 @@ async def check(call: Caller, endpoint: Endpoint, fields: Json, settings: Settin
         _check_window(route, fields)
 
 
-async def weekly_rows(call: Caller, endpoint: Endpoint, fields: Json) -> list[Json]:
+async def weekly_rows(call: BinanceCall, endpoint: Endpoint, fields: Json) -> list[Json]:
     """Without an end or an id, a `WEEKLY` query covers the week from its start, or the last one."""
     rows = cast("list[Json]", await endpoint.answer(call, fields))
     if {"endTime", "fromId", "orderId", "algoId"} & {*fields}:

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from fractions import Fraction
 
-from exchange.services.web.binance.endpoints import Caller
+from exchange.services.web.binance.endpoints import BinanceCall
 from exchange.services.web.binance.futures.order_entry import live_orders
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.profile.drafts import Draft, shown
+from exchange.services.web.binance.profile.drafts import OrderDraft, shown
 from exchange.services.web.binance.profile.formats import refused
-from exchange.services.web.binance.profile.settings import FUTURES_FILTERS, MarketRules, Settings
+from exchange.services.web.binance.profile.settings import (
+    FUTURES_FILTERS,
+    MarketRules,
+    ProfileSettings,
+)
 
 PRICE_ERRORS = (
     (-4013, "Price less than min price."),
@@ -26,14 +30,16 @@ QUANTITY_ERRORS = (
 class FuturesFilters:
     """Checks one order against Binance's filters of a perpetual."""
 
-    def __init__(self, call: Caller, pair: Pair, rules: MarketRules, settings: Settings) -> None:
+    def __init__(
+        self, call: BinanceCall, pair: Pair, rules: MarketRules, settings: ProfileSettings
+    ) -> None:
         self._call, self._pair, self._rules, self._settings = call, pair, rules, settings
 
     def _numbers(self, kind: str) -> list[Fraction]:
         found = self._rules.filters.get(kind) if self._settings.has(kind) else None
         return [Fraction(found[name]) for name in FUTURES_FILTERS[kind].split()] if found else []
 
-    async def check_terms(self, draft: Draft) -> None:
+    async def check_terms(self, draft: OrderDraft) -> None:
         """The filters that look at the order alone."""
         status = self._rules.fields.get("status", "TRADING")
         if status != "TRADING" and self._settings.has("symbol_flags") and not draft.closes:
@@ -76,7 +82,7 @@ class FuturesFilters:
             if has_failed:
                 raise refused(number, kind, message, f"{shown(value)} against {shown(bound)}")
 
-    def _check_distance(self, draft: Draft, price: Fraction, mark: Fraction) -> None:
+    def _check_distance(self, draft: OrderDraft, price: Fraction, mark: Fraction) -> None:
         """Only a buy has an upper bound, and only a sale a lower one."""
         if factors := self._numbers("PERCENT_PRICE"):
             bound = mark * factors[0 if draft.is_buy else 1]
@@ -85,7 +91,7 @@ class FuturesFilters:
                 message = f"Limit price can't be {way} than {shown(bound)}."
                 raise refused(number, "PERCENT_PRICE", message, f"the mark is {shown(mark)}")
 
-    async def check_count(self, draft: Draft, ahead: int) -> None:
+    async def check_count(self, draft: OrderDraft, ahead: int) -> None:
         """Refuse one open order too many. `ahead` orders of its batch come before it."""
         kind, number, message = ("MAX_NUM_ORDERS", -2025, "Reach max open order limit.")
         if draft.is_algo:

@@ -9,13 +9,13 @@ import msgspec
 
 from exchange.client import ClientError
 from exchange.errors import ClientFault
-from exchange.services.web.binance.endpoints import Caller, Endpoint, Json
+from exchange.services.web.binance.endpoints import BinanceCall, Endpoint, Json
 from exchange.services.web.binance.errors import ORDER_REJECTED, binance_error
 from exchange.services.web.binance.futures import order_entry
 from exchange.services.web.binance.profile import answers, formats
 from exchange.services.web.binance.profile.drafts import futures_draft
 from exchange.services.web.binance.profile.futures_filters import FuturesFilters
-from exchange.services.web.binance.profile.state import Profile
+from exchange.services.web.binance.profile.state import BinanceProfile
 from exchange.services.web.decoding import convert, json_object
 from exchange.services.web.problems import Problem, problem_of
 
@@ -30,7 +30,9 @@ BATCH_COSTS = {10: 5, 0: 1}
 """A batch of any size counts as five orders in the window of 10 s, and as one in the others."""
 
 
-async def _check(profile: Profile, call: Caller, method: str, fields: Json, ahead: int = 0) -> None:
+async def _check(
+    profile: BinanceProfile, call: BinanceCall, method: str, fields: Json, ahead: int = 0
+) -> None:
     if not fields.get("symbol"):
         return  # the dialect refuses it
     pair = await call.pairs.get(str(fields["symbol"]))
@@ -47,7 +49,9 @@ async def _check(profile: Profile, call: Caller, method: str, fields: Json, ahea
         await filters.check_count(draft, ahead)
 
 
-async def single(profile: Profile, call: Caller, endpoint: Endpoint, fields: Json) -> object:
+async def single(
+    profile: BinanceProfile, call: BinanceCall, endpoint: Endpoint, fields: Json
+) -> object:
     """Answer a request of `SINGLE`."""
     account = profile.account(call)
     async with account.turn():
@@ -71,7 +75,9 @@ def _items(fields: Json) -> list[Json]:
     return items if all(isinstance(item, dict) for item in items) else []
 
 
-async def batch(profile: Profile, call: Caller, endpoint: Endpoint, fields: Json) -> object:
+async def batch(
+    profile: BinanceProfile, call: BinanceCall, endpoint: Endpoint, fields: Json
+) -> object:
     """Answer a request of `BATCHES`. The dialect gets the orders that pass."""
     account, method = profile.account(call), endpoint.method
     if not (items := _items(fields)):

@@ -14,8 +14,8 @@ import msgspec
 
 from exchange.model.units import NS_PER_MS, NS_PER_S
 from exchange.services.web.binance.endpoints import Json
-from exchange.services.web.binance.errors import Refusal
-from exchange.services.web.binance.profile.settings import Limit
+from exchange.services.web.binance.errors import BinanceError
+from exchange.services.web.binance.profile.settings import RateLimitRule
 
 REFUSALS_MAX = 10
 """Requests that may follow a 429 before its wait is over. Binance publishes no number."""
@@ -42,28 +42,28 @@ class Span:
         is_within = self.start_ns <= time.time_ns() < self.end_ns
         return not is_within or time.monotonic() >= self._deadline
 
-    def refusal(self, status: int, number: int, message: str) -> Refusal:
+    def refusal(self, status: int, number: int, message: str) -> BinanceError:
         """An error that asks the client to wait for the end."""
         now_ns, now = time.time_ns(), time.monotonic()
         wait_s = max(math.ceil(min((self.end_ns - now_ns) / NS_PER_S, self._deadline - now)), 1)
         self._deadline = min(self._deadline, now + wait_s)
         times = {"serverTime": now_ns // NS_PER_MS, "retryAfter": self.end_ns // NS_PER_MS}
-        refusal = Refusal(number, "RATE_EXCEEDED", message, status=status, data=times)
+        refusal = BinanceError(number, "RATE_EXCEEDED", message, status=status, data=times)
         refusal.headers["Retry-After"] = str(wait_s)
         return refusal
 
 
-class Window:
+class RateWindow:
     """The current window of one Binance rate limit, with its use so far.
 
     `refusals` counts the requests that it has turned away.
     """
 
-    def __init__(self, limit: Limit) -> None:
+    def __init__(self, limit: RateLimitRule) -> None:
         self.limit, self.span = limit, Span()
         self.count = self.refusals = 0
 
-    def roll(self) -> Window:
+    def roll(self) -> RateWindow:
         """Reset the count if the window has ended."""
         if self.span.is_over():
             now_ns, seconds = time.time_ns(), self.limit.seconds
@@ -71,7 +71,7 @@ class Window:
             self.count = self.refusals = 0
         return self
 
-    def refusal(self) -> Refusal:
+    def refusal(self) -> BinanceError:
         """The 429."""
         limit, kind = self.limit, self.limit.rate_limit_type
         message = EXCEEDED[kind].format(limit.limit, f"{limit.interval_num} {limit.interval}")
@@ -79,13 +79,13 @@ class Window:
         return self.span.refusal(429, CODES.get(kind, -1003), message)
 
 
-class Windows:
+class RateWindows:
     """All Binance rate limits of one type, for one address or account."""
 
-    def __init__(self, limits: Iterable[Limit], kind: str) -> None:
-        self._windows = [Window(limit) for limit in limits if limit.rate_limit_type == kind]
+    def __init__(self, limits: Iterable[RateLimitRule], kind: str) -> None:
+        self._windows = [RateWindow(limit) for limit in limits if limit.rate_limit_type == kind]
 
-    def exceeded(self, costs: dict[int, int] | int = 0) -> Window | None:
+    def exceeded(self, costs: dict[int, int] | int = 0) -> RateWindow | None:
         """The longest window without room. `costs` may differ by a window's seconds; 0 = others."""
         full = [x for x in self._windows if x.roll().count + _cost(x, costs) > x.limit.limit]
         return max(full, key=lambda window: window.span.end_ns, default=None)
@@ -106,12 +106,12 @@ class Windows:
         return [msgspec.to_builtins(x.limit) | {"count": x.roll().count} for x in self._windows]
 
 
-def _cost(window: Window, costs: dict[int, int] | int) -> int:
+def _cost(window: RateWindow, costs: dict[int, int] | int) -> int:
     return costs if isinstance(costs, int) else costs.get(window.limit.seconds, costs[0])
 
 
 def headers(rows: list[Json]) -> dict[str, str]:
-    """The response headers of `Windows.rows`."""
+    """The response headers of `RateWindows.rows`."""
     found = {
         f"{HEADERS[x['rateLimitType']]}-{x['intervalNum']}{x['interval'][0]}": str(x["count"])
         for x in rows
@@ -120,17 +120,17 @@ def headers(rows: list[Json]) -> dict[str, str]:
     return found | ({"X-MBX-USED-WEIGHT": used} if used else {})
 
 
-class Address:
+class AddressUsage:
     """The request weight and ban of one IP address, on Binance's spot or futures API."""
 
-    def __init__(self, limits: Iterable[Limit], *, refuses: bool, bans: bool) -> None:
-        self.weight = Windows(limits, "REQUEST_WEIGHT")
-        self.requests = Windows(limits, "RAW_REQUESTS")
-        self.connections = Windows(limits, "CONNECTIONS")
+    def __init__(self, limits: Iterable[RateLimitRule], *, refuses: bool, bans: bool) -> None:
+        self.weight = RateWindows(limits, "REQUEST_WEIGHT")
+        self.requests = RateWindows(limits, "RAW_REQUESTS")
+        self.connections = RateWindows(limits, "CONNECTIONS")
         self._refuses, self._bans = refuses, bans
         self._ban, self._next_ban_s = Span(), BAN_S
 
-    def charge(self, weight: int, also: Windows | None = None) -> None:
+    def charge(self, weight: int, also: RateWindows | None = None) -> None:
         """Count a request, also one that is refused, and raise 429 or 418 beyond a limit."""
         if self._ban.is_over():
             self._ban = Span()  # it stays over if the clock goes back

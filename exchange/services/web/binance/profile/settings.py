@@ -53,7 +53,7 @@ RULES: Final = (
 INTERVALS_S: Final = {"SECOND": 1, "MINUTE": 60, "HOUR": 3600, "DAY": 86_400}
 
 
-class Limit(msgspec.Struct, frozen=True, rename="camel"):
+class RateLimitRule(msgspec.Struct, frozen=True, rename="camel"):
     """One Binance rate limit, as a row of `rateLimits` in `exchangeInfo`."""
 
     rate_limit_type: str
@@ -74,14 +74,14 @@ class MarketRules(msgspec.Struct, frozen=True):
     fields: dict[str, Any] = {}
 
 
-class Settings(msgspec.Struct, frozen=True):
+class ProfileSettings(msgspec.Struct, frozen=True):
     """The stored venue-wide settings of the Binance profile: rate limits and filters.
 
     `asset_limits` are the MAX_ASSET filters by asset.
     """
 
-    spot_limits: tuple[Limit, ...]
-    futures_limits: tuple[Limit, ...]
+    spot_limits: tuple[RateLimitRule, ...]
+    futures_limits: tuple[RateLimitRule, ...]
     exchange_filters: Filters = {}
     asset_limits: dict[str, str] = {}
     without: tuple[str, ...] = ()

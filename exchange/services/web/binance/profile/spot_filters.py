@@ -11,13 +11,22 @@ from exchange.api.v1.common_pb2 import SIDE_BUY
 from exchange.client.messages import Order
 from exchange.model.orders.order_limits import WHOLE_BP
 from exchange.services.web.binance import shapes
-from exchange.services.web.binance.endpoints import Caller, Json
-from exchange.services.web.binance.errors import AMEND_REJECTED, FILTER, ORDER_REJECTED, Refusal
+from exchange.services.web.binance.endpoints import BinanceCall, Json
+from exchange.services.web.binance.errors import (
+    AMEND_REJECTED,
+    FILTER,
+    ORDER_REJECTED,
+    BinanceError,
+)
 from exchange.services.web.binance.order_shapes import CONDITIONAL_NAMES, ORDER_TYPES
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.profile.drafts import Draft, shown
+from exchange.services.web.binance.profile.drafts import OrderDraft, shown
 from exchange.services.web.binance.profile.formats import refused
-from exchange.services.web.binance.profile.settings import SPOT_FILTERS, MarketRules, Settings
+from exchange.services.web.binance.profile.settings import (
+    SPOT_FILTERS,
+    MarketRules,
+    ProfileSettings,
+)
 from exchange.services.web.problems import Problem
 from exchange.services.web.trading.account import account_of
 from exchange.services.web.trading.tags import NO_LIST, list_id
@@ -45,17 +54,19 @@ FLAGS = {
         "Trailing stop orders are not supported for this symbol.",
     ),
 }
-"""By a route or by a term of `Draft`: the flag that allows it, and Binance's message."""
+"""By a route or by a term of `OrderDraft`: the flag that allows it, and Binance's message."""
 
 
-def _failure(kind: str, detail: str, number: int = FILTER) -> Refusal:
+def _failure(kind: str, detail: str, number: int = FILTER) -> BinanceError:
     return refused(number, kind, f"Filter failure: {kind}", detail)
 
 
 class SpotFilters:
     """Checks one request against Binance's spot filters of a market."""
 
-    def __init__(self, call: Caller, pair: Pair, rules: MarketRules, settings: Settings) -> None:
+    def __init__(
+        self, call: BinanceCall, pair: Pair, rules: MarketRules, settings: ProfileSettings
+    ) -> None:
         self._call, self._pair, self._fields = call, pair, rules.fields
         self._filters, self._settings = rules.filters | settings.exchange_filters, settings
         self._averages: dict[int, Fraction] = {}
@@ -80,7 +91,7 @@ class SpotFilters:
             self._averages[minutes] = Fraction(pair.price_or_zero(units))
         return self._averages[minutes]
 
-    def check_flags(self, route: str, drafts: Sequence[Draft], fields: Json) -> None:
+    def check_flags(self, route: str, drafts: Sequence[OrderDraft], fields: Json) -> None:
         """Refuse what the symbol's row in `exchangeInfo` does not allow."""
         own, number = self._fields, ORDER_REJECTED if drafts else AMEND_REJECTED
         if (status := own.get("status", "TRADING")) != "TRADING":
@@ -99,7 +110,7 @@ class SpotFilters:
             message = "This symbol does not allow the specified self-trade prevention mode."
             raise refused(FILTER, "symbol_flags", message, f"{modes} has no {mode!s:.40}")
 
-    async def check_terms(self, draft: Draft) -> None:
+    async def check_terms(self, draft: OrderDraft) -> None:
         """The filters that look at one order alone."""
         self._check_precision(draft)
         self._check_range("PRICE_FILTER", draft.price, draft.stop_price)
@@ -115,7 +126,7 @@ class SpotFilters:
             if not least <= draft.trailing_delta <= most:
                 raise _failure("TRAILING_DELTA", f"trailingDelta must be from {least} to {most}")
 
-    async def check_size(self, draft: Draft) -> None:
+    async def check_size(self, draft: OrderDraft) -> None:
         """Check the size filters, which an amendment must pass too."""
         self._check_precision(draft)
         self._check_range("LOT_SIZE", draft.quantity, draft.iceberg_qty)
@@ -123,7 +134,7 @@ class SpotFilters:
             self._check_range("MARKET_LOT_SIZE", draft.quantity)
         await self._check_value(draft)
 
-    def _check_precision(self, draft: Draft) -> None:
+    def _check_precision(self, draft: OrderDraft) -> None:
         for name, value, field in (
             ("quantity", draft.quantity, "baseAssetPrecision"),
             ("icebergQty", draft.iceberg_qty, "baseAssetPrecision"),
@@ -147,7 +158,7 @@ class SpotFilters:
             if step and value % step:
                 raise _failure(kind, f"{shown(value)} is not a multiple of {shown(step)}")
 
-    async def _check_distance(self, draft: Draft, price: Fraction) -> None:
+    async def _check_distance(self, draft: OrderDraft, price: Fraction) -> None:
         for kind in ("PERCENT_PRICE", "PERCENT_PRICE_BY_SIDE"):
             factors = self._numbers(kind)
             if factors and (mean := await self.average(self._filter(kind).get("avgPriceMins", 0))):
@@ -156,7 +167,7 @@ class SpotFilters:
                     detail = f"the price {shown(price)} is not from {shown(low)} to {shown(high)}"
                     raise _failure(kind, detail)
 
-    async def _value(self, draft: Draft, minutes: int) -> Fraction:
+    async def _value(self, draft: OrderDraft, minutes: int) -> Fraction:
         """0 if it is unknown."""
         if draft.quote_qty:
             return draft.quote_qty
@@ -164,7 +175,7 @@ class SpotFilters:
             draft.price or draft.stop_price or await self.average(minutes)
         )
 
-    async def _check_value(self, draft: Draft) -> None:
+    async def _check_value(self, draft: OrderDraft) -> None:
         for kind, field, flag, sign in (
             ("MIN_NOTIONAL", "minNotional", "applyToMarket", -1),
             ("NOTIONAL", "minNotional", "applyMinToMarket", -1),
@@ -183,12 +194,14 @@ class SpotFilters:
             if size > Fraction(limits[asset]):
                 raise _failure("MAX_ASSET", f"{shown(size)} {asset} is above {limits[asset]}")
 
-    async def _quantity(self, draft: Draft) -> Fraction:
+    async def _quantity(self, draft: OrderDraft) -> Fraction:
         if draft.quote_qty and (price := await self.average(0)):
             return draft.quote_qty / price
         return draft.quantity or Fraction(0)
 
-    async def check_account(self, drafts: Sequence[Draft], open_orders: Sequence[Order]) -> None:
+    async def check_account(
+        self, drafts: Sequence[OrderDraft], open_orders: Sequence[Order]
+    ) -> None:
         """The filters that count the account's open spot orders and its position."""
         own = [row for row in open_orders if row.symbol == self._pair.symbol]
         for prefix, rows in (("", own), ("EXCHANGE_", open_orders)):
@@ -213,7 +226,9 @@ class SpotFilters:
             for most in self._numbers("MAX_POSITION"):
                 await self._check_position(buys, own, most)
 
-    async def _check_position(self, buys: list[Draft], own: list[Order], most: Fraction) -> None:
+    async def _check_position(
+        self, buys: list[OrderDraft], own: list[Order], most: Fraction
+    ) -> None:
         call, pair = self._call, self._pair
         (account,) = await call.client.portfolios(account=account_of(call))
         rows = [
@@ -233,7 +248,7 @@ class SpotFilters:
                 detail = f"the order was amended {count} times"
                 raise _failure("MAX_NUM_ORDER_AMENDS", detail, AMEND_REJECTED)
 
-    async def fixed_stop(self, draft: Draft, start: Fraction, delta: Fraction) -> str:
+    async def fixed_stop(self, draft: OrderDraft, start: Fraction, delta: Fraction) -> str:
         """The stop price that stands for a stop-loss which starts to trail at `start`.
 
         The engine activates a trailing stop only after a move in its owner's favour. On Binance

@@ -8,28 +8,28 @@ from typing import cast
 from exchange.client import ClientError
 from exchange.client.messages import Order
 from exchange.services.web.binance import trading
-from exchange.services.web.binance.endpoints import Caller, Endpoint, Json
+from exchange.services.web.binance.endpoints import BinanceCall, Endpoint, Json
 from exchange.services.web.binance.errors import (
     BOTH_FAILED,
     CANCEL_REJECTED,
     PARTLY_FAILED,
-    Refusal,
+    BinanceError,
     binance_error,
 )
 from exchange.services.web.binance.order_shapes import STP_MODES
 from exchange.services.web.binance.orders import OrderRef
 from exchange.services.web.binance.profile import answers
-from exchange.services.web.binance.profile.accounts import Account
+from exchange.services.web.binance.profile.accounts import AccountUsage
 from exchange.services.web.binance.profile.drafts import (
     PREFIXES,
-    Draft,
+    OrderDraft,
     field_name,
     number,
     spot_draft,
 )
 from exchange.services.web.binance.profile.settings import MarketRules
 from exchange.services.web.binance.profile.spot_filters import SpotFilters
-from exchange.services.web.binance.profile.state import Profile
+from exchange.services.web.binance.profile.state import BinanceProfile
 from exchange.services.web.binance.profile.weights import route_of, whole
 from exchange.services.web.decoding import convert
 from exchange.services.web.problems import Problem, problem_of
@@ -45,20 +45,24 @@ CANCEL_FIELDS = {
 }
 
 
-async def open_orders(call: Caller, account: Account) -> list[Order]:
+async def open_orders(call: BinanceCall, account: AccountUsage) -> list[Order]:
     """The account's open spot orders. Its counts are brought up to date with them."""
     rows = [row for row in await list_open(call) if await call.pairs.served(row.symbol)]
     await account.catch_up(call, rows)
     return rows
 
 
-async def _filters(profile: Profile, call: Caller, fields: Json) -> tuple[SpotFilters, MarketRules]:
+async def _filters(
+    profile: BinanceProfile, call: BinanceCall, fields: Json
+) -> tuple[SpotFilters, MarketRules]:
     pair = await call.pairs.get(str(fields["symbol"]))
     rules = profile.rules(pair) or MarketRules()
     return SpotFilters(call, pair, rules, profile.settings), rules
 
 
-async def place(profile: Profile, call: Caller, endpoint: Endpoint, fields: Json) -> object:
+async def place(
+    profile: BinanceProfile, call: BinanceCall, endpoint: Endpoint, fields: Json
+) -> object:
     """Answer a request of `PREFIXES`."""
     route, account = route_of(endpoint), profile.account(call)
     filters, rules = await _filters(profile, call, fields)
@@ -83,7 +87,7 @@ async def place(profile: Profile, call: Caller, endpoint: Endpoint, fields: Json
         try:
             with account.counting(len(drafts)):
                 answer = cast("Json", await endpoint.answer(call, fields))
-        except Refusal as refusal:
+        except BinanceError as refusal:
             if refusal.code == "PARTLY_FAILED":
                 _finish(profile, account, _placed(cast("Json", refusal.data)), response_type)
             raise
@@ -97,18 +101,20 @@ def _placed(answer: Json) -> list[Json]:
     return [order for order in orders if "orderId" in order]
 
 
-def _finish(profile: Profile, account: Account, placed: Iterable[Json], kind: object) -> None:
+def _finish(
+    profile: BinanceProfile, account: AccountUsage, placed: Iterable[Json], kind: object
+) -> None:
     for order in placed:
         account.note(order)
         if profile.has("response_types"):
             answers.spot_order(order, kind)
 
 
-async def _cancel_if_limited(call: Caller, account: Account, fields: Json) -> None:
+async def _cancel_if_limited(call: BinanceCall, account: AccountUsage, fields: Json) -> None:
     """With CANCEL_ONLY, a cancel-replace beyond the order count still cancels, and then fails."""
     try:
         account.check_room(1)
-    except Refusal as limited:
+    except BinanceError as limited:
         failure = binance_error(limited)[1]
     else:
         return
@@ -124,12 +130,14 @@ async def _cancel_if_limited(call: Caller, account: Account, fields: Json) -> No
         data["cancelResult"] = "FAILURE"
         data["cancelResponse"] = binance_error(problem, CANCEL_REJECTED)[1]
         message, status = "Order cancel-replace failed.", 429 if stops else 400
-        raise Refusal(BOTH_FAILED, "BOTH_FAILED", message, status=status, data=data) from None
+        raise BinanceError(BOTH_FAILED, "BOTH_FAILED", message, status=status, data=data) from None
     message, status = "Order cancel-replace partially failed.", 429 if stops else 409
-    raise Refusal(PARTLY_FAILED, "PARTLY_FAILED", message, status=status, data=data)
+    raise BinanceError(PARTLY_FAILED, "PARTLY_FAILED", message, status=status, data=data)
 
 
-async def amend(profile: Profile, call: Caller, endpoint: Endpoint, fields: Json) -> object:
+async def amend(
+    profile: BinanceProfile, call: BinanceCall, endpoint: Endpoint, fields: Json
+) -> object:
     """The new quantity must pass the filters, and an order takes only so many amendments."""
     account, (filters, _) = profile.account(call), await _filters(profile, call, fields)
     if profile.has("symbol_flags"):
@@ -141,7 +149,7 @@ async def amend(profile: Profile, call: Caller, endpoint: Endpoint, fields: Json
                 pair = await call.pairs.get(row.symbol)
                 price, stop = (number(pair.price_if(x)) for x in (row.price, row.terms.stop_price))
                 quantity = number(fields.get("newQty"))
-                await filters.check_size(Draft("", "LIMIT", quantity, price, stop))
+                await filters.check_size(OrderDraft("", "LIMIT", quantity, price, stop))
                 filters.check_amends(account.amends[order_id(row)])
         answer = cast("Json", await endpoint.answer(call, fields))
         account.amends[answer["amendedOrder"]["orderId"]] += 1

@@ -8,39 +8,39 @@ from msgspec.structs import replace
 
 from exchange.model.store.namespaces import SETTINGS
 from exchange.model.venue.venue_settings import PAPER_MIC
-from exchange.services.web.binance.endpoints import Caller
+from exchange.services.web.binance.endpoints import BinanceCall
 from exchange.services.web.binance.exchange_info import size_filters
 from exchange.services.web.binance.gateway import DialectGateway
 from exchange.services.web.binance.pairs import Pair
-from exchange.services.web.binance.profile.accounts import Account
-from exchange.services.web.binance.profile.limits import Address
+from exchange.services.web.binance.profile.accounts import AccountUsage
+from exchange.services.web.binance.profile.limits import AddressUsage
 from exchange.services.web.binance.profile.settings import (
     KEY,
-    Limit,
     MarketRules,
-    Settings,
+    ProfileSettings,
+    RateLimitRule,
     market_key,
 )
 from exchange.services.web.rate_limit import CALLERS_MAX
 from exchange.services.web.trading.account import own_account
 
 
-class Profile:
+class BinanceProfile:
     """The running Binance profile: its settings, and each client's use of its rate limits.
 
     The counts are those of this process, and end with it.
     """
 
-    def __init__(self, gateway: DialectGateway, settings: Settings) -> None:
+    def __init__(self, gateway: DialectGateway, settings: ProfileSettings) -> None:
         self.settings, self.has, self._ctx = settings, settings.has, gateway.ctx
-        self._addresses: OrderedDict[tuple[str, bool], Address] = OrderedDict()
-        self._accounts: dict[tuple[int, bool], Account] = {}
+        self._addresses: OrderedDict[tuple[str, bool], AddressUsage] = OrderedDict()
+        self._accounts: dict[tuple[int, bool], AccountUsage] = {}
         gateway.takes_no_retries = settings.has("client_ids")
         if settings.has("fee_asset"):
             gateway.spellings.show_coin_fees()
 
     @classmethod
-    def of(cls, gateway: DialectGateway) -> Profile | None:
+    def of(cls, gateway: DialectGateway) -> BinanceProfile | None:
         """That which the venue has when the service starts. A real venue has none."""
         ctx = gateway.ctx
         if not ctx.records.version(SETTINGS, KEY):
@@ -53,26 +53,26 @@ class Profile:
                 SETTINGS,
             )
             return None
-        settings = ctx.records.decoded(SETTINGS, KEY, Settings)
+        settings = ctx.records.decoded(SETTINGS, KEY, ProfileSettings)
         return cls(gateway, settings) if settings else None
 
-    def limits(self, call: Caller) -> tuple[Limit, ...]:
+    def limits(self, call: BinanceCall) -> tuple[RateLimitRule, ...]:
         """The rate limits of the caller's API."""
         return self.settings.futures_limits if call.style.is_futures else self.settings.spot_limits
 
-    def address(self, call: Caller) -> Address:
+    def address(self, call: BinanceCall) -> AddressUsage:
         """What the caller's IP address has used."""
         if (key := (call.address, call.style.is_futures)) not in self._addresses:
             refuses, bans = self.has("weights"), self.has("bans")
-            self._addresses[key] = Address(self.limits(call), refuses=refuses, bans=bans)
+            self._addresses[key] = AddressUsage(self.limits(call), refuses=refuses, bans=bans)
             if len(self._addresses) > CALLERS_MAX:
                 self._addresses.popitem(last=False)
         return self._addresses[key]
 
-    def account(self, call: Caller) -> Account:
+    def account(self, call: BinanceCall) -> AccountUsage:
         """What the caller's account has used."""
         if (key := (own_account(call).account_id, call.style.is_futures)) not in self._accounts:
-            self._accounts[key] = Account(self.limits(call), refuses=self.has("order_counts"))
+            self._accounts[key] = AccountUsage(self.limits(call), refuses=self.has("order_counts"))
         return self._accounts[key]
 
     def rules(self, pair: Pair) -> MarketRules | None:

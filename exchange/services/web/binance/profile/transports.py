@@ -8,16 +8,16 @@ from aiohttp import web
 
 from exchange.errors import ClientFault
 from exchange.services.web.binance import api_socket
-from exchange.services.web.binance.endpoints import Caller, Endpoint, Json, signed_fields
+from exchange.services.web.binance.endpoints import BinanceCall, Endpoint, Json, signed_fields
 from exchange.services.web.binance.errors import error_response, is_futures_path
 from exchange.services.web.binance.profile.limits import headers
-from exchange.services.web.binance.profile.state import Profile
-from exchange.services.web.binance.profile.visit import Visit, own_endpoints
+from exchange.services.web.binance.profile.state import BinanceProfile
+from exchange.services.web.binance.profile.visit import ProfiledRequest, own_endpoints
 from exchange.services.web.binance.profile.weights import SESSION_WEIGHT, SPOT_PREFIX
 from exchange.services.web.decoding import read_body
 from exchange.services.web.http.responses import json_response
 from exchange.services.web.problems import problem_of
-from exchange.services.web.streaming.peer import Peer
+from exchange.services.web.streaming.peer import WebSocketPeer
 
 
 def covers(endpoint: Endpoint) -> bool:
@@ -25,10 +25,12 @@ def covers(endpoint: Endpoint) -> bool:
     return endpoint.path.startswith(SPOT_PREFIX) or is_futures_path(endpoint.path)
 
 
-async def rest(profile: Profile, endpoint: Endpoint, request: web.Request) -> web.StreamResponse:
+async def rest(
+    profile: BinanceProfile, endpoint: Endpoint, request: web.Request
+) -> web.StreamResponse:
     """Answer an HTTP request."""
-    call = Caller.anonymous(request, request.headers.get("X-MBX-TIME-UNIT", ""))
-    visit = Visit(profile, call)
+    call = BinanceCall.anonymous(request, request.headers.get("X-MBX-TIME-UNIT", ""))
+    visit = ProfiledRequest(profile, call)
     try:
         try:
             fields, payload = signed_fields(request, await read_body(request))
@@ -47,9 +49,11 @@ async def rest(profile: Profile, endpoint: Endpoint, request: web.Request) -> we
 class _Session(api_socket.ApiSession):
     """A connection to Binance's WebSocket API with the profile's limits around each request."""
 
-    def __init__(self, profile: Profile, call: Caller, peer: Peer, *, shows_limits: bool) -> None:
+    def __init__(
+        self, profile: BinanceProfile, call: BinanceCall, peer: WebSocketPeer, *, shows_limits: bool
+    ) -> None:
         super().__init__(call, peer, shows_limits=shows_limits)
-        self._profile, self._visit = profile, Visit(profile, call)
+        self._profile, self._visit = profile, ProfiledRequest(profile, call)
         self._own = {
             one.ws_method: one
             for one in own_endpoints(profile)
@@ -57,7 +61,7 @@ class _Session(api_socket.ApiSession):
         }
 
     async def serve(self, data: str | bytes) -> None:
-        self._visit = Visit(self._profile, self._anonymous)
+        self._visit = ProfiledRequest(self._profile, self._anonymous)
         await super().serve(data)
 
     def _endpoint(self, method: str) -> Endpoint | None:
@@ -74,8 +78,8 @@ class _Session(api_socket.ApiSession):
         return await self._visit.answer(self._call, endpoint, fields)
 
 
-async def socket(profile: Profile, request: web.Request) -> web.StreamResponse:
+async def socket(profile: BinanceProfile, request: web.Request) -> web.StreamResponse:
     """Serve a connection to the WebSocket API."""
-    address = profile.address(Caller.anonymous(request, ""))
+    address = profile.address(BinanceCall.anonymous(request, ""))
     address.charge(SESSION_WEIGHT, address.connections)
     return await api_socket.handle(request, partial(_Session, profile))

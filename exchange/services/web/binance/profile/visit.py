@@ -8,12 +8,12 @@ from typing import cast
 import msgspec
 
 from exchange.services.runtime import Permission, allows
-from exchange.services.web.binance.endpoints import Caller, Endpoint, Json
+from exchange.services.web.binance.endpoints import BinanceCall, Endpoint, Json
 from exchange.services.web.binance.errors import CANCEL_REJECTED, UNSUPPORTED
 from exchange.services.web.binance.profile import answers, formats, futures_orders, spot_orders
 from exchange.services.web.binance.profile.drafts import PREFIXES
-from exchange.services.web.binance.profile.limits import Windows
-from exchange.services.web.binance.profile.state import Profile
+from exchange.services.web.binance.profile.limits import RateWindows
+from exchange.services.web.binance.profile.state import BinanceProfile
 from exchange.services.web.binance.profile.weights import (
     FREE_ON_SUCCESS,
     SESSION_WEIGHT,
@@ -29,10 +29,10 @@ ORDER_ROUTES = {
 }
 
 
-def own_endpoints(profile: Profile) -> list[Endpoint]:
+def own_endpoints(profile: BinanceProfile) -> list[Endpoint]:
     """The endpoints that only the profile serves."""
 
-    async def order_counts(call: Caller) -> list[Json]:
+    async def order_counts(call: BinanceCall) -> list[Json]:
         account = profile.account(call)
         if not call.style.is_futures:
             await spot_orders.open_orders(call, account)
@@ -54,16 +54,16 @@ def own_endpoints(profile: Profile) -> list[Endpoint]:
     ]
 
 
-class Visit:
+class ProfiledRequest:
     """Applies the Binance profile's weight, checks and response format to one request.
 
     Call `admit` before the key is checked, and then `answer`.
     """
 
-    def __init__(self, profile: Profile, call: Caller) -> None:
+    def __init__(self, profile: BinanceProfile, call: BinanceCall) -> None:
         self._profile, self._address = profile, profile.address(call)
         self._weight, self._since_ns = 0, time.time_ns()
-        self._orders: Windows | None = None
+        self._orders: RateWindows | None = None
 
     def rate_limits(self) -> list[Json]:
         """The use of the limits that the request has touched."""
@@ -79,7 +79,7 @@ class Visit:
             message, status = "This operation is not supported.", 410 if is_rest else 400
             raise formats.refused(UNSUPPORTED, "listen_key", message, detail, status)
 
-    async def answer(self, call: Caller, endpoint: Endpoint, fields: Json) -> object:
+    async def answer(self, call: BinanceCall, endpoint: Endpoint, fields: Json) -> object:
         """The dialect's answer, if the request passes."""
         profile, route = self._profile, route_of(endpoint)
         if not allows(call.principal, endpoint.permission):
@@ -96,7 +96,9 @@ class Visit:
             self._address.weight.give_back(self._weight, self._since_ns)
         return answer
 
-    async def _adjusted(self, call: Caller, route: str, fields: Json, answer: object) -> object:
+    async def _adjusted(
+        self, call: BinanceCall, route: str, fields: Json, answer: object
+    ) -> object:
         profile = self._profile
         if route == "DELETE openOrders" and not answer and profile.has("empty_cancel"):
             detail = "the symbol has no open orders"

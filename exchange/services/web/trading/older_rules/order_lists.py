@@ -29,10 +29,10 @@ from exchange.services.web.trading import orders
 from exchange.services.web.trading.account import account_of
 from exchange.services.web.trading.lists import (
     OPEN,
-    Found,
+    ExistingOrder,
     Outcome,
     PartlyFailed,
-    Sent,
+    PlacedOrder,
     cancel_each,
     digest_of,
     find_placed,
@@ -52,7 +52,7 @@ RECHECK_S = 1.0
 BY_REQUEST = frozenset({api.CANCEL_REASON_REQUESTED, api.CANCEL_REASON_MASS_CANCEL})
 
 
-class Plan(msgspec.Struct, frozen=True):
+class PendingList(msgspec.Struct, frozen=True):
     """The replicated record of an order list that is being placed one order at a time.
 
     Attributes:
@@ -74,7 +74,7 @@ async def send_recorded(
     if shard.is_down:
         raise shard.outage()
     key = digest_of(call.member(), account_of(call), commands[0].cl_ord_id, commands[0].tags)
-    plan = Plan(
+    plan = PendingList(
         call.principal.rights,
         tuple(command.SerializeToString() for command in commands),
         int(time.time()),
@@ -99,7 +99,7 @@ async def _send_rest(
     call: Call, market: Market, commands: list[pb.NewOrder], placed: Records
 ) -> list[Outcome]:
     """Send the orders that follow the `placed` ones, and return the outcomes of all."""
-    outcomes: list[Outcome] = [*map(Found, placed)]
+    outcomes: list[Outcome] = [*map(ExistingOrder, placed)]
     for command in commands[len(placed) :]:
         if outcomes:
             first = row_of(outcomes[0])
@@ -111,7 +111,7 @@ async def _send_rest(
             reports = await _send(call, market, command, RATE_WAITS_S if outcomes else ())
         except (Problem, ClientError) as error:
             raise await _withdraw(call, market, outcomes, problem_of(error)) from None
-        outcomes.append(Sent(command, reports))
+        outcomes.append(PlacedOrder(command, reports))
     return outcomes
 
 
@@ -137,7 +137,7 @@ async def _withdraw(call: Call, market: Market, placed: list[Outcome], problem: 
         first, *others = await records_of(call, market, placed)
         outcomes = await cancel_each(call, market, [first])
         if row_of(outcomes[0]).cum_qty:  # an accepted exit protects that fill
-            outcomes += map(Found, others)
+            outcomes += map(ExistingOrder, others)
         else:
             outcomes += await cancel_each(call, market, others)
     except (Problem, ClientError) as error:
@@ -175,7 +175,7 @@ async def finish_abandoned(gateway: Gateway) -> None:
 
 async def _take_over(gateway: Gateway, shard: Shard, key: str, record: Record) -> None:
     """The request was authenticated when it came, so its key is not needed again."""
-    if not (plan := shard.directory.records.decoded(NAMESPACE, key, Plan)):
+    if not (plan := shard.directory.records.decoded(NAMESPACE, key, PendingList)):
         return
     try:
         version = await shard.client.put_record(

@@ -7,7 +7,7 @@ import pytest
 
 from exchange.engine.reference.accounts.average_cost import close_out
 from exchange.engine.reference.accounts.fees import fee_of
-from exchange.engine.reference.risk.risk_books import Holding
+from exchange.engine.reference.risk.risk_state import PositionCost
 from exchange.model.command import CloseSession, OpenSession, UpdateInstrument
 from exchange.model.enums import AssetClass
 from exchange.model.money import risk_event as re
@@ -100,7 +100,7 @@ def test_a_flat_position_keeps_its_result_and_no_cost() -> None:
 def test_cost_is_the_sum_of_notionals_and_result_also_where_it_does_not_divide(
     position: int, cost: int, qty: int, price: int
 ) -> None:
-    held = Holding(cost)
+    held = PositionCost(cost)
     realised = close_out(held, position, qty, qty * price)
 
     assert held.cost == cost + qty * price + realised

@@ -13,7 +13,7 @@ from exchange.config.node_config import OuchConfig
 from exchange.node.market.telemetry import CoreCollector
 from exchange.sequencer.latency import Histogram
 from tests.exchange.services.audit.rig import audit_records
-from tests.ouch_rig import Ouch, enter, ouch_endpoint
+from tests.ouch_rig import OuchClient, enter, ouch_endpoint
 from tests.service_rig import refusal, venue
 from tests.waiting import eventually
 
@@ -28,7 +28,7 @@ async def test_the_bump_survives_a_restart_and_delays_every_path(tmp_path):
         await v.client("alice").submit_order("ABC", "buy", 1, "99")
         async with v.client("bob").order_session() as session:
             await session.send([new_order("ABC", "buy", 1, "99") for _ in range(2)])
-        with closing(await Ouch.connect(await ouch_endpoint(v.admin), "mm1")) as ouch:
+        with closing(await OuchClient.connect(await ouch_endpoint(v.admin), "mm1")) as ouch:
             assert await ouch.next() == ("S", "S")
             await ouch.ask(enter("a"))
 

@@ -11,7 +11,7 @@ import pytest
 from exchange.api.v1 import ledger_service_pb2 as pb
 from exchange.api.v1 import risk_service_pb2 as risk
 from exchange.feeds.index import account_history
-from exchange.ledger.accounts import Kind
+from exchange.ledger.accounts import LedgerAccountKind
 from exchange.ledger.postings import EntryKind
 from tests.exchange.node_api.venue import M1, M2, OPERATOR, PX, Venue, refused
 
@@ -174,10 +174,10 @@ async def test_balances_come_page_by_page(venue: Venue, size: int) -> None:
 
 
 @pytest.mark.parametrize(
-    ("model", "api"), [(Kind, pb.LedgerAccountKind), (EntryKind, pb.LedgerEntryKind)]
+    ("model", "api"), [(LedgerAccountKind, pb.LedgerAccountKind), (EntryKind, pb.LedgerEntryKind)]
 )
 def test_the_api_has_the_names_and_numbers_of_the_ledger(model: type[IntEnum], api: Any) -> None:
-    prefix = "LEDGER_ACCOUNT_KIND_" if model is Kind else "LEDGER_ENTRY_KIND_"
+    prefix = "LEDGER_ACCOUNT_KIND_" if model is LedgerAccountKind else "LEDGER_ENTRY_KIND_"
     expected = {f"{prefix}{member.name}": member.value for member in model}
     assert dict(api.items()) == {f"{prefix}UNSPECIFIED": 0, **expected}
 

@@ -5,14 +5,17 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 from exchange.api.v1.access_service_pb2 import ListUsersRequest
-from exchange.feeds.readers.read_scheduler import Turns
+from exchange.feeds.readers.read_scheduler import ReadScheduler
 from exchange.feeds.refdata.directory import Directory
 from exchange.feeds.refdata.records import Record
 from exchange.rpc.managed_records import record_page
 
 
 async def test_a_page_ends_at_the_first_row_beyond_it():
-    core, read = SimpleNamespace(directory=Directory(), feeds=SimpleNamespace(turns=Turns())), []
+    core, read = (
+        SimpleNamespace(directory=Directory(), feeds=SimpleNamespace(turns=ReadScheduler())),
+        [],
+    )
     for key in "abcdefgh":
         core.directory.records.put("names", key, Record(b"{}", 1))
 

@@ -9,9 +9,9 @@ import pytest
 
 from exchange.errors import ClientFault
 from exchange.services.algos.execution.costs import analyse
-from exchange.services.algos.execution.parent import Outcome, Parent
+from exchange.services.algos.execution.parent import ChildOutcome, Parent
 from exchange.services.algos.execution.report import render
-from exchange.services.algos.execution.router import VenueBook, View, route
+from exchange.services.algos.execution.router import MarketView, VenueBook, route
 from exchange.services.algos.execution.simulation import Simulation
 from exchange.services.algos.execution.terms import DAY_NS, parse_terms
 from exchange.sim import Market
@@ -102,7 +102,7 @@ def test_the_router_ranks_by_price_then_expected_cost():
         VenueBook("fickle", [], asks, fill_probability=0.5),
         VenueBook("best", [], asks),
     ]
-    view = View(Market().add_instrument("ABC"), books, dark_min_qty=45)
+    view = MarketView(Market().add_instrument("ABC"), books, dark_min_qty=45)
     assert [x[:2] for x in route(view, 1, 44, 0, try_dark=True)] == [
         ("best", 10),
         ("slow", 10),
@@ -127,7 +127,7 @@ def test_late_outcomes_amendments_and_restarts_never_overfill(seed):
     for now in range(parent.start_ns, parent.start_ns + 200 * S, S // 2):
         levels = [[(chance.randint(99, 101) * S, chance.randint(1, 9))] for _ in range(3)]
         books = [VenueBook(name, x, x) for name, x in zip(("lit", "a", "b"), levels, strict=True)]
-        for child in parent.step(now, View(sim.instrument, books)):
+        for child in parent.step(now, MarketView(sim.instrument, books)):
             assert child.id not in sent
             assert child.sign * (child.price - 100 * S) <= 0
             sent.add(child.id)
@@ -135,7 +135,7 @@ def test_late_outcomes_amendments_and_restarts_never_overfill(seed):
         parent = msgspec.json.decode(msgspec.json.encode(parent), type=Parent)
         for child in list(parent.children.values()):
             if chance.random() < 0.2:
-                parent.report(child, Outcome(chance.randint(0, child.qty)), now)
+                parent.report(child, ChildOutcome(chance.randint(0, child.qty)), now)
         if not parent.is_done and now < parent.end_ns and chance.random() < 0.05:
             qty = parent.filled + parent.working + chance.randint(1, 50)
             parent.amend(msgspec.structs.replace(parent.terms, qty=qty), sim.instrument, now)

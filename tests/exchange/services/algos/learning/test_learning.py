@@ -8,7 +8,7 @@ import pytest
 from gymnasium.utils.env_checker import check_env
 
 from exchange.services.algos.learning.environment import QuotingEnv
-from exchange.services.algos.learning.flow import Frame
+from exchange.services.algos.learning.flow import FlowFrame
 from exchange.services.algos.learning.model import WEIGHTS, Model, rewards, train
 
 
@@ -20,6 +20,6 @@ def test_gymnasium_accepts_the_environment():
 
 
 def test_training_finds_the_spread_that_takers_pay():
-    env = QuotingEnv(lambda _: [Frame(9990, 9, 10_010, 9, [(10, 10_007), (-10, 9993)])] * 2)
+    env = QuotingEnv(lambda _: [FlowFrame(9990, 9, 10_010, 9, [(10, 10_007), (-10, 9993)])] * 2)
     assert rewards(env, Model(np.zeros(WEIGHTS)), [0])[0] == 6
     assert rewards(env, train(env, [0], generations=5, episodes=1), [0])[0] >= 12

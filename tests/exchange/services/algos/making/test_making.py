@@ -14,7 +14,7 @@ from exchange.api.v1.common_pb2 import Order
 from exchange.client import instrument
 from exchange.services.algos.config import MakerConfig
 from exchange.services.algos.making.live import LiveMaker
-from exchange.services.algos.making.obligations import Tally
+from exchange.services.algos.making.obligations import ObligationTally
 from exchange.services.algos.making.quoter import Quoter, black_scholes
 from exchange.sim import Market
 from tests.exchange.services.perpetuals.rig import fund, list_perpetual
@@ -45,7 +45,7 @@ def test_quotes_lean_against_inventory_and_stop_at_limits():
 
 
 def test_only_displayed_size_meets_an_obligation():
-    tally, bid = Tally("mm1", 1, 200, 10, 90), Order(side=1, price=99, leaves_qty=10)
+    tally, bid = ObligationTally("mm1", 1, 200, 10, 90), Order(side=1, price=99, leaves_qty=10)
     for ask in ({}, {"price": 102}, {"leaves_qty": 9}, {"flags": 2}, {"terms": {"display_qty": 1}}):
         tally.observe([bid, Order(**{"side": 2, "price": 101, "leaves_qty": 10} | ask)], 0)
     assert (tally.samples, tally.two_sided, tally.compliant) == (5, 2, 1)

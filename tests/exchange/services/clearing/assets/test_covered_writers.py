@@ -14,7 +14,7 @@ import pytest
 from exchange.client import ClientError
 from exchange.client.messages import Instrument
 from exchange.model.reject import RejectReason as R
-from exchange.services.clearing.sender import Sender
+from exchange.services.clearing.sender import EngineCommandSender
 from tests.exchange.services.clearing.rig import open_desk
 from tests.exchange.services.clearing.test_fences import holds, order, refuse_until
 from tests.exchange.services.clearing.test_occ_adjustments import EXPIRY, covered_call, terms
@@ -191,13 +191,13 @@ async def test_a_writer_cannot_sell_the_rights_with_which_it_has_to_pay(desk):
     await covered_call(desk, "20", "400")
     await desk.option("R", "20", contract_multiplier=1)
     await desk.announce("ABC", "rights", 10, ratio="1", new_symbol="R")
-    transfer, held = Sender.transfer, []
+    transfer, held = EngineCommandSender.transfer, []
 
     async def before_a_stop(self, **terms):
         await transfer(self, **terms)
         held.append((await holds(desk, "bob")).get("R", 0))
 
-    with mock.patch.object(Sender, "transfer", before_a_stop):
+    with mock.patch.object(EngineCommandSender, "transfer", before_a_stop):
         await desk.go(10)
     assert max(held) == 49
     assert await holds(desk, "bob") == {"ABC": 100, "C": -1, "R": 49, "USD": 39}

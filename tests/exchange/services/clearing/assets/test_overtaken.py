@@ -6,7 +6,7 @@ from unittest import mock
 
 import pytest
 
-from exchange.services.clearing.sender import Sender
+from exchange.services.clearing.sender import EngineCommandSender
 from tests.exchange.services.clearing.rig import january, set_clock
 from tests.exchange.services.clearing.test_recovery import lose_database
 from tests.waiting import eventually
@@ -55,7 +55,7 @@ async def test_the_conversion_waits_for_a_refused_delivery(desk):
         return len((await desk.call("GetClearingStatus")).refused_commands) == count
 
     await call_in_the_money(desk)
-    with mock.patch.object(Sender, "transfer", side_effect=ValueError("out of range")):
+    with mock.patch.object(EngineCommandSender, "transfer", side_effect=ValueError("out of range")):
         set_clock(desk.path, january(20))
         await desk.admin.close_session("ABC")
         await eventually(lambda: refused(1))

@@ -7,7 +7,7 @@ from unittest import mock
 from exchange.model.command import CreateAccount, CreateInstrument, CreateMember, OpenSession
 from exchange.model.money.risk_command import AdjustPosition
 from exchange.model.versions.rules_version import NEWEST_RULES
-from exchange.services.clearing.books.stored import Stored
+from exchange.services.clearing.books.stored import TrackedTable
 from tests.properties.cleared_venue import cleared_venue
 from tests.recorder import ABC, START_NS, buy, sell
 
@@ -25,7 +25,7 @@ def test_balances_are_found_without_a_scan_also_if_they_are_new():
         venue.send(sell(1, "s", 10, 1000), buy(2, "b", 10, 1000))
         whole, scan = books.totals(), mock.Mock(side_effect=AssertionError("a scan"))
 
-        with mock.patch.multiple(Stored, __iter__=scan, __getitem__=scan):
+        with mock.patch.multiple(TrackedTable, __iter__=scan, __getitem__=scan):
             assert books.holders(share) == {2: 10, 8: 5}
             assert books.totals([2, 8]) == {key: x for key, x in whole.items() if key[0] != 1}
             assert [books.market.account("m1", name) for name in ("c8", "")] == [8, 1]

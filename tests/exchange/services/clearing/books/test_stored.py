@@ -6,7 +6,7 @@ import pytest
 import sqlalchemy as sa
 
 from exchange.model.versions.stored_format import Unreadable
-from exchange.services.clearing.books.stored import PAGE_ROWS, Stored
+from exchange.services.clearing.books.stored import PAGE_ROWS, TrackedTable
 from exchange.services.clearing.books.tables import STATE
 
 
@@ -18,7 +18,7 @@ def db():
 
 
 def save(db, kind, count):
-    table = Stored(db, kind, int, str)
+    table = TrackedTable(db, kind, int, str)
     for number in range(count):
         table.put(number, f"{kind}\x1e\0é{number}")
     table.save(db)
@@ -31,7 +31,7 @@ def test_all_records_arrive_in_one_row_per_page(db, count):
     save(db, "member", 3)
     db.connection.driver_connection.row_factory = lambda _, row: fetched.append(row) or row
 
-    assert Stored(db, "account", int, str) == saved
+    assert TrackedTable(db, "account", int, str) == saved
     assert len(fetched) == count // PAGE_ROWS + 1
 
 
@@ -41,4 +41,4 @@ def test_a_damaged_record_is_refused(db, body):
     db.execute(STATE.update().where(STATE.c.key == "1").values(body=body))
 
     with pytest.raises(Unreadable, match="'account' row"):
-        Stored(db, "account", int, str)
+        TrackedTable(db, "account", int, str)

@@ -19,10 +19,10 @@ from exchange.model.versions.rules_version import RULES_11
 from exchange.node.market.active_rules import ActiveRules
 from exchange.rpc.catalogue import request_for
 from exchange.services.clearing.assets import ex_date_holds
-from exchange.services.clearing.books.stored import Stored
+from exchange.services.clearing.books.stored import TrackedTable
 from exchange.services.clearing.books.tables import JOURNAL, MIGRATIONS
-from exchange.services.clearing.incident_executor import Executor
-from exchange.services.clearing.sender import Sender
+from exchange.services.clearing.incident_executor import IncidentExecutor
+from exchange.services.clearing.sender import EngineCommandSender
 from exchange.services.runtime.state.store import Store
 from tests.exchange.services.clearing.ledger_checks import sheet_of
 from tests.exchange.services.clearing.rig import january, lines, open_desk, set_clock
@@ -78,7 +78,7 @@ async def end_day(desk):
 @pytest.fixture
 def allowance(monkeypatch):
     """The executor sends one trade for each item that the test appends."""
-    allowed, send_batch = [], Executor.send_batch
+    allowed, send_batch = [], IncidentExecutor.send_batch
 
     async def limited(self):
         if allowed:
@@ -86,7 +86,7 @@ def allowance(monkeypatch):
             await send_batch(self)
 
     monkeypatch.setattr("exchange.services.clearing.incident_executor.BATCH", 1)
-    monkeypatch.setattr(Executor, "send_batch", limited)
+    monkeypatch.setattr(IncidentExecutor, "send_batch", limited)
     return allowed
 
 
@@ -261,14 +261,14 @@ async def test_shards_bust_each_trade_once_through_a_crash_and_a_restore(tmp_pat
 
 def before_transfers(monkeypatch, *actions):
     """Run one action between the check and the arrival of each of clearing's next transfers."""
-    left, transfer = list(actions), Sender.transfer_if_unchanged
+    left, transfer = list(actions), EngineCommandSender.transfer_if_unchanged
 
     async def overtaken(self, *terms):
         if left:
             await left.pop(0)()
         return await transfer(self, *terms)
 
-    monkeypatch.setattr(Sender, "transfer_if_unchanged", overtaken)
+    monkeypatch.setattr(EngineCommandSender, "transfer_if_unchanged", overtaken)
 
 
 @pytest.mark.parametrize(
@@ -304,7 +304,7 @@ async def test_an_overtaken_bust_leaves_no_refund_to_withdraw(desk, monkeypatch)
     await desk.trade("alice bob 10 ABC 100")
     await end_day(desk)
     await desk.admin.close_session()
-    transfer = Sender.transfer_if_unchanged
+    transfer = EngineCommandSender.transfer_if_unchanged
 
     async def then_withdraw(self, *terms):
         try:
@@ -313,7 +313,7 @@ async def test_an_overtaken_bust_leaves_no_refund_to_withdraw(desk, monkeypatch)
             with suppress(ClientError):
                 await desk.cash("alice", "-1000")
 
-    monkeypatch.setattr(Sender, "transfer_if_unchanged", then_withdraw)
+    monkeypatch.setattr(EngineCommandSender, "transfer_if_unchanged", then_withdraw)
     before_transfers(monkeypatch, partial(desk.admin.apply_ex_date, "ABC", "split", ratio=(2, 1)))
     assert await bust(desk) == ["refused False"]
     assert await desk.balances("alice") == {"ABC": "20"}
@@ -626,7 +626,7 @@ async def test_the_migration_finds_earlier_splits(tmp_path):
         ]
         await store.write(lambda db: db.execute(sa.insert(JOURNAL), rows))
         await store.migrate(MIGRATIONS)
-        assert await store.write(lambda db: Stored(db, "split", tuple[int, int], int)) == {
+        assert await store.write(lambda db: TrackedTable(db, "split", tuple[int, int], int)) == {
             (3, 7): 1
         }
     finally:

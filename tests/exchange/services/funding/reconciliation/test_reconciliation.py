@@ -11,8 +11,12 @@ import pytest
 
 from exchange.errors import OperatorFault
 from exchange.services.funding.reconciliation import reconciler
-from exchange.services.funding.reconciliation.statement import read_statement
-from exchange.services.funding.reconciliation.verdict import Flight, judge, rounding_of
+from exchange.services.funding.reconciliation.balance_table import read_statement
+from exchange.services.funding.reconciliation.verdict import (
+    InFlightPayment,
+    judge_difference,
+    rounding_of,
+)
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.funding.rig import ANN, call, funded, incoming
 from tests.service_rig import venue
@@ -32,17 +36,22 @@ from tests.waiting import eventually
     ],
 )
 def test_verdicts(difference, expected):
-    result, used, rest = judge(difference, [Flight("a", -10), Flight("b", -30), Flight("c", 5)])
+    result, used, rest = judge_difference(
+        difference, [InFlightPayment("a", -10), InFlightPayment("b", -30), InFlightPayment("c", 5)]
+    )
     assert (result, "".join(one.id for one in used), rest) == expected
 
 
 def test_a_statement_is_unclear_only_if_the_search_is_incomplete():
-    later = [Flight(str(x), x) for x in (-1000, 700, -6100, -3000)]
-    assert judge(-8100, later, is_live=False) == ("shortfall", (), -8100)
-    assert judge(-8401, later, is_live=False, rounding=1).result == "explained"
-    assert judge(-1003, [*later, Flight("gas", -9)], is_live=False, fees=9).result == "unclear"
-    many = [Flight(str(n), -(2**n)) for n in range(1, 20)]
-    assert judge(-7, many, is_live=False) == ("unclear", many, -7)
+    later = [InFlightPayment(str(x), x) for x in (-1000, 700, -6100, -3000)]
+    assert judge_difference(-8100, later, is_live=False) == ("shortfall", (), -8100)
+    assert judge_difference(-8401, later, is_live=False, rounding=1).result == "explained"
+    assert (
+        judge_difference(-1003, [*later, InFlightPayment("gas", -9)], is_live=False, fees=9).result
+        == "unclear"
+    )
+    many = [InFlightPayment(str(n), -(2**n)) for n in range(1, 20)]
+    assert judge_difference(-7, many, is_live=False) == ("unclear", many, -7)
     assert [rounding_of(x) for x in (0, 10**15, 10**15 + 1, -(10**17))] == [0, 9, 0, 999]
 
 

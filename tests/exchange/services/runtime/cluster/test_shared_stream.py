@@ -160,7 +160,7 @@ async def test_a_quiet_stream_sends_wanted_batches_at_once_and_its_position_late
 
 @pytest.mark.usefixtures("endless_pauses")
 async def test_a_node_that_stops_sends_what_it_has_held_back(tmp_path, monkeypatch):
-    monkeypatch.setattr("exchange.feeds.index.history.SETTLE_PERIOD_S", 3600)
+    monkeypatch.setattr("exchange.feeds.index.event_index.SETTLE_PERIOD_S", 3600)
     slow = Tap(linger_ms=HOUR_MS, kinds=kinds_of(Trade))
     async with venue(tmp_path, slow=Service(slow.run)) as v:
         traded = await trade(v)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from exchange.services.surveillance.detection.insider import Inquiry
+from exchange.services.surveillance.detection.insider import InsiderInquiry
 from exchange.services.surveillance.monitoring import memory, monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from exchange.sim import Market
@@ -38,7 +38,7 @@ def test_state_stays_bounded_however_many_owners_come(market, monkeypatch):
 
 
 def test_an_inquiry_keeps_its_released_digest_under_any_memory_limit():
-    inquiry = Inquiry("ABC", 5, 1, "news", {7: [(1, 9)]}, Thresholds(memory_items=60))
+    inquiry = InsiderInquiry("ABC", 5, 1, "news", {7: [(1, 9)]}, Thresholds(memory_items=60))
     assert inquiry.digest().startswith("6e882df04e8a6b0b")
 
 

@@ -32,7 +32,7 @@ T shard_share(const State& s, T limit) {
 }
 
 // A sub-account's limits, tightened by its main account's. Position limits, and order quantities in different units,
-// are checked separately (family_limits.hpp).
+// are checked separately (sub_account_limits.hpp).
 inline AccountLimits within_main(AccountLimits own, const AccountLimits& main) {
   auto tighter = [](auto one, auto other) { return one && other ? std::min(one, other) : std::max(one, other); };
   int other_unit = (own.flags ^ main.flags) & AccountFlag::DISPLAY_ORDER_QTY_;

@@ -6,7 +6,7 @@
 
 #include "risk/account_value/collateral.hpp"
 #include "risk/prices/latest_prices.hpp"
-#include "risk/account_value/pool_losses.hpp"
+#include "risk/account_value/pool_lending_losses.hpp"
 
 namespace lockstep {
 

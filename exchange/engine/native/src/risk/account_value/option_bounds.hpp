@@ -4,7 +4,7 @@
 // value. A short one, and every open order, is charged to equity at its worst.
 #pragma once
 
-#include "risk/margin_requirements/requirements.hpp"
+#include "risk/margin_requirements/position_margin.hpp"
 
 namespace lockstep {
 

@@ -4,7 +4,7 @@
 #include <forward_list>
 
 #include "perpetuals/mark_price.hpp"
-#include "risk/margin_calls/margin.hpp"
+#include "risk/margin_calls/calls_and_variation_margin.hpp"
 #include "risk/prices/price_guard.hpp"
 
 namespace lockstep::stress {

@@ -1,5 +1,5 @@
 // The counters of runaway limits (R9.5): an account's or member's activity in each window.
-// runaway.hpp acts on them.
+// runaway_limits.hpp acts on them.
 #pragma once
 
 #include "declarations.hpp"

@@ -9,7 +9,7 @@
 
 #include "orders/unfunded.hpp"
 #include "risk/margin_calls/forced_orders.hpp"
-#include "risk/margin_calls/hedges.hpp"
+#include "risk/margin_calls/expiry_payoff.hpp"
 
 namespace lockstep {
 

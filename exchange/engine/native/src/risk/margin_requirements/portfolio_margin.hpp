@@ -3,7 +3,7 @@
 
 #include <optional>
 
-#include "risk/margin_requirements/requirements.hpp"
+#include "risk/margin_requirements/position_margin.hpp"
 
 namespace lockstep {
 

@@ -5,17 +5,17 @@
 #pragma once
 
 #include "fences/refusals.hpp"
-#include "risk/order_checks/shortfall.hpp"
+#include "risk/order_checks/rejection_details.hpp"
 #include "risk/order_checks/headroom_checks.hpp"
 #include "risk/order_checks/order_holds.hpp"
-#include "risk/account_limits/rate.hpp"
+#include "risk/account_limits/order_rate.hpp"
 #include "risk/order_checks/pair_funds.hpp"
 #include "risk/kill_switches/reduce_only_accounts.hpp"
-#include "risk/account_limits/restrict.hpp"
+#include "risk/account_limits/restricted_list.hpp"
 #include "risk/account_value/stale_positions.hpp"
 #include "accounts/trade_booking.hpp"
-#include "risk/order_checks/doubtful_collateral.hpp"
-#include "risk/order_checks/entry_bands.hpp"
+#include "risk/order_checks/unconfirmed_prices.hpp"
+#include "risk/order_checks/static_band_and_collar.hpp"
 
 namespace lockstep {
 
@@ -166,7 +166,7 @@ inline Reason refuse_on_margin(State& s, const AccountLimits& limits, const Risk
   return initial > initial_of(value_account(s, ask.account_id, ask.listing.currency_id, offsets), limits) ? reason : 0;
 }
 
-// Remembers a rejected change, from which the rejection's detail is written (shortfall.hpp).
+// Remembers a rejected change, from which the rejection's detail is written (rejection_details.hpp).
 inline Reason note_refusal(State& s, const RiskRequest& ask, Reason reason) {
   if (reason && s.rules_version >= kRules10) s.refused = {ask.account_id, ask.change};
   return reason;

@@ -8,7 +8,7 @@
 #include "control/scope.hpp"
 #include "orders/unsecured_orders.hpp"
 #include "risk/edition.hpp"
-#include "risk/margin_calls/sweep.hpp"
+#include "risk/margin_calls/sweep_timer.hpp"
 #include "risk/prices/confirming_volume.hpp"
 #include "risk/prices/latest_prices.hpp"
 

@@ -1,0 +1,205 @@
+"""Verifies a custodian's signed callback, and applies its report of a deposit or withdrawal."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import msgspec
+
+from exchange.api.v1 import funding_service_pb2 as pb
+from exchange.errors import ClientFault, invalid
+from exchange.model.money.payments import DEPOSIT, WITHDRAWAL
+from exchange.model.venue.editions import default_of
+from exchange.rpc.translate.money import cash_bound, cash_text
+from exchange.services.funding.account_checks import named_owner
+from exchange.services.funding.asset_terms import PaymentTerms, checked_line, terms_of
+from exchange.services.funding.custodian_clients import (
+    ANSWER_BYTES_MAX,
+    DepositReport,
+    HttpCustodian,
+    WithdrawalReport,
+)
+from exchange.services.funding.deposit_reversals import reverse_deposit
+from exchange.services.funding.payment import (
+    COMPLETED,
+    FAILED,
+    NEVER_SENT,
+    OPEN,
+    PENDING,
+    RECOVERED,
+    REJECTED,
+    REVERSED,
+    REVIEW,
+    UNKNOWN,
+    Payment,
+    payment_id,
+)
+from exchange.services.funding.payment_books import PaymentBooks
+from exchange.services.funding.payouts import PayoutProcessor
+
+
+async def apply_callback(
+    payouts: PayoutProcessor, request: pb.ApplyCustodyReportRequest
+) -> Payment:
+    """Verify and apply a callback, and return the payment that it is about. Raises ClientFault."""
+    name = request.custodian
+    books = payouts.books
+    custodian = payouts.custodians.get(name)
+    if not isinstance(custodian, HttpCustodian):
+        raise ClientFault("INVALID_TOKEN", f"no custodian {name[:40]!r} sends callbacks")
+    custodian.signer.verify(request.id, request.timestamp, request.signature, request.body)
+    if len(request.body) > ANSWER_BYTES_MAX:
+        raise invalid("body", f"{len(request.body)} bytes; at most {ANSWER_BYTES_MAX} are allowed")
+    try:
+        report = msgspec.json.Decoder(DepositReport | WithdrawalReport).decode(request.body)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise invalid("body", str(error)) from None
+    await books.ctx.home.sync()
+    if isinstance(report, DepositReport):
+        return await books.exclusively(partial(_apply_deposit_report, books, name, report))
+    return await books.exclusively(partial(_apply_withdrawal_report, payouts, name, report))
+
+
+async def _apply_deposit_report(
+    books: PaymentBooks, custodian: str, report: DepositReport
+) -> Payment:
+    """Create, credit, fail or reverse a deposit. Reports may be repeated, and in any order."""
+    terms = terms_of(books.ctx.records, report.asset)
+    reference = checked_line(report.reference, "reference", required=True)
+    deposit_id = payment_id(DEPOSIT, terms.asset, reference)
+    deposit = await books.find(deposit_id)
+    if deposit is None:
+        deposit = _payment_from_report(books, custodian, deposit_id, report)
+    _require_custodian(deposit.custodian, custodian, deposit.asset)
+    reported_amount = cash_bound(report.amount, "amount")
+    agrees_with_report = deposit.owner == report.account and deposit.amount == reported_amount
+    is_recovered_credit = deposit.note == RECOVERED and deposit.state == COMPLETED
+    if not agrees_with_report and not is_recovered_credit:
+        raise deposit.conflict(
+            f"its reference was reported as {terms.text(deposit.amount)} for {deposit.owner}"
+        )
+
+    if report.status == FAILED and deposit.state == COMPLETED:
+        return await reverse_deposit(books, deposit, note=report.reason)
+    is_reopened = deposit.state == REVIEW and bool(deposit.undone_as)
+    if report.status == FAILED and (deposit.state == REJECTED or is_reopened):
+        return await books.change(deposit, state=deposit.undone_as or FAILED, note=report.reason)
+
+    may_reopen = default_of(books.ctx.home.directory.edition, "reopen_deposits")
+    if report.status == COMPLETED and deposit.state == FAILED and not may_reopen:
+        raise deposit.conflict(
+            "if the money has arrived after all, report it under a new reference"
+        )
+    is_confirmed = report.status == COMPLETED and report.confirmations >= terms.confirmations
+    if is_confirmed and deposit.state in {FAILED, REVERSED}:
+        # The transaction may have been mined again, or this callback may be a late one.
+        return await books.change(
+            deposit,
+            state=REVIEW,
+            undone_as=deposit.state,
+            note="reported again after it had failed; the venue checks that it has arrived",
+            confirmations=report.confirmations,
+            reference=reference,
+        )
+    if deposit.state not in OPEN:
+        if deposit.reference:
+            return deposit
+        # The log has only a digest of the reference, so a recovered deposit lacks it.
+        return await books.change(deposit, reference=reference)
+
+    confirmations = max(deposit.confirmations, report.confirmations)
+    state = deposit.state
+    note = deposit.note
+    if report.status == FAILED:
+        state = FAILED
+        note = report.reason
+    elif report.status == COMPLETED and state == PENDING and confirmations >= terms.confirmations:
+        note = _review_reason(deposit, terms)
+        state = REVIEW if note else COMPLETED
+    fee = min(terms.deposit_fee, deposit.amount)
+    return await books.change(
+        deposit, state=state, note=note, fee=fee, confirmations=confirmations, reference=reference
+    )
+
+
+def _review_reason(deposit: Payment, terms: PaymentTerms) -> str:
+    """Why staff must review a confirmed deposit, or "" if it can be credited."""
+    if terms.deposits_paused:
+        return f"deposits of {deposit.asset} are paused"
+    if deposit.amount < terms.deposit_min:
+        return f"below the minimum, {terms.text(terms.deposit_min)}"
+    return ""
+
+
+async def _apply_withdrawal_report(
+    payouts: PayoutProcessor, custodian: str, report: WithdrawalReport
+) -> Payment:
+    """Apply a withdrawal's outcome. If the venue has lost the withdrawal, restore it first."""
+    books = payouts.books
+    if report.status == "absent":
+        raise invalid("status", "absent only answers withdrawal.status")
+
+    is_evidence_of_payout = report.status != FAILED and books.ctx.config.reconcile
+
+    async def suspect_rollback(asset: str) -> None:
+        if is_evidence_of_payout:
+            await payouts.pause.on_unsent_payout(custodian, report.id, asset)
+
+    stored = await books.find(report.id)
+    if stored:
+        _require_custodian(stored.custodian, custodian, report.id)
+        if stored.state in NEVER_SENT:
+            await suspect_rollback(stored.asset)
+    elif not report.account:
+        # Without the instruction's fields the withdrawal cannot be restored.
+        paid_ids = [report.id] if is_evidence_of_payout else []
+        await payouts.lost_payouts.record(custodian, paid_ids, "")
+    else:
+        restored = _payment_from_report(books, custodian, report.id, report)
+        fee = cash_bound(report.fee, "fee")
+        # The report has the net amount. The round trip through text checks the sum's range.
+        amount = cash_bound(cash_text(restored.amount + fee), "amount")
+        state = FAILED if report.status == FAILED else UNKNOWN
+        await suspect_rollback(restored.asset)
+        await books.change(restored, kind=WITHDRAWAL, state=state, amount=amount, fee=fee)
+        await books.ctx.notice(f"withdrawal {report.id} was restored from a report of {custodian}")
+    withdrawal = await books.get(report.id)
+    if report.status == FAILED and withdrawal.state == COMPLETED:
+        await books.ctx.notice(
+            f"{custodian} reports the completed withdrawal {withdrawal.id} as failed. "
+            f"Unless the money is reported as a deposit, refund {withdrawal.owner} with "
+            f"`exctl funding settle {withdrawal.id} failed --note TEXT`"
+        )
+    return await payouts.apply(report)
+
+
+def _payment_from_report(
+    books: PaymentBooks, custodian: str, key: str, report: DepositReport | WithdrawalReport
+) -> Payment:
+    """A new, unstored deposit with a report's fields. For a withdrawal, the caller sets `kind`."""
+    terms = terms_of(books.ctx.records, report.asset)
+    _require_custodian(terms.custodian, custodian, terms.asset)
+    _, _, account_name = report.account.partition("/")
+    if not account_name:
+        raise invalid("account", f"{report.account!r} must be MEMBER/ACCOUNT")
+    amount = cash_bound(report.amount, "amount")
+    if not amount:
+        raise invalid("amount", "must be above 0")
+    owner = named_owner(books.ctx, report.account)
+    return Payment(
+        id=key,
+        kind=DEPOSIT,
+        member=owner.member,
+        account=owner.account,
+        account_id=owner.account_id,
+        asset=terms.asset,
+        amount=amount,
+        custodian=custodian,
+        network=terms.network,
+        address=report.address,
+    )
+
+
+def _require_custodian(expected: str, sender: str, subject: str) -> None:
+    if sender != expected:
+        raise ClientFault("NOT_YOURS", f"{sender} is not the custodian of {subject}")
