@@ -1,4 +1,4 @@
-"""Who may log on to which session, and when."""
+"""FIX logons: authentication, ownership of SenderCompIDs, schedules and sequence number checks."""
 
 from __future__ import annotations
 
@@ -28,11 +28,14 @@ from exchange.services.runtime.peers.margin_feed import MarginFeed
 
 PRUNE_EVERY_S = 3600
 STAFF = "staff:"
-"""Before a member's name: the owner of a staff drop copy. No member has such a name."""
+"""Prefixed to a member's name to form the owner of a staff drop copy. No member has such a name."""
 
 
 class Gateway:
-    """The exchange's side of the acceptor."""
+    """The FIX gateway: admits logons, opens their stored sessions and starts their applications.
+
+    The acceptor calls `authenticate`, `journal` and `application` for each Logon, in that order.
+    """
 
     def __init__(self, ctx: Context[Config], store: SessionStore) -> None:
         self._ctx = ctx
@@ -53,70 +56,79 @@ class Gateway:
         self._logons = Counter("lockstep_fix_logons", "FIX logons admitted.", registry=ctx.metrics)
 
     async def authenticate(self, logon: Message, connection: Connection) -> Login:
-        """Check credentials and schedule. Raises LogonRefusedError."""
+        """Check a Logon's credentials and the session's schedule. Raises LogonRefusedError."""
         ctx = self._ctx
         try:
             principal = await self._principal(logon, connection)
             require(principal, Permission.MEMBER_READ)
-            copied = "" if principal.member else self._copied_member(logon)
-            event_seqs = {s.number: await _present(s, principal, copied) for s in ctx.shards}
+            copied_member = "" if principal.member else self._copied_member(logon)
+            event_seqs = {}
+            for shard in ctx.shards:
+                event_seqs[shard.number] = await _newest_event_seq(shard, principal, copied_member)
         except (ClientFault, Overloaded, ClientError, LogonRefusedError) as error:
-            raise self._refused(logon, str(error)) from error
+            raise self._logon_error(logon, str(error)) from error
         settings = ctx.config.sessions.get(logon[49], SessionConfig(principal.member))
+        schedule = settings.schedule or ctx.config.schedule
         window = None
-        if schedule := settings.schedule or ctx.config.schedule:
+        if schedule:
             window = Schedule(schedule).window(time.time())
             if window is None:
-                raise self._refused(logon, f"the session is closed; its schedule is {schedule}")
+                raise self._logon_error(logon, f"the session is closed; its schedule is {schedule}")
         return Login(
             principal,
             event_seqs,
             window,
-            drop_copy=settings.drop_copy or bool(copied) or logon.get(9406) == "Y",
+            drop_copy=settings.drop_copy or bool(copied_member) or logon.get(9406) == "Y",
             cancel_on_disconnect=settings.cancel_on_disconnect or logon.get(8013) == "Y",
-            copied_member=copied,
+            copied_member=copied_member,
         )
 
     def journal(self, user: Login, logon: Message) -> StoredJournal:
         """Open the session, claiming its SenderCompID at first use. Raises LogonRefusedError."""
-        name, row = logon[49], self.store.session(logon[49])
+        comp_id = logon[49]
+        begin_string = logon[8]
+        resets = logon.get(141) == "Y"  # ResetSeqNumFlag
+        row = self.store.session(comp_id)
         member = user.principal.member or STAFF + user.copied_member
-        if problem := self._refusal(name, member, row.member if row else ""):
+        problem = self._admission_problem(comp_id, member, owner=row.member if row else "")
+        if problem:
             self._ctx.audit("refusal", user.principal, action="FIX Logon", detail=problem)
-            raise self._refused(logon, problem)
+            raise self._logon_error(logon, problem)
         if row is None:
-            resumes = logon.get(141) != "Y" and whole_number(logon.get(34, "")) != 1
-            self.store.create(name, member, logon[8], user.event_seqs[0], resumes=resumes)
-        elif row.begin_string != logon[8] and row.next_out > 1 and logon.get(141) != "Y":
+            resumes = not resets and whole_number(logon.get(34, "")) != 1
+            self.store.create(comp_id, member, begin_string, user.event_seqs[0], resumes=resumes)
+        elif row.begin_string != begin_string and row.next_out > 1 and not resets:
             raise LogonRefusedError(
-                f"{name} is a {row.begin_string} session; to change that send ResetSeqNumFlag=Y"
+                f"{comp_id} is a {row.begin_string} session; to change that send ResetSeqNumFlag=Y"
             )
-        journal = self.store.open(name)
-        journal.begin_string = logon[8]
-        for shard, seq in user.event_seqs.items():
-            if shard and seq and not journal.position(shard):
-                journal.advance(shard, seq)
-        if user.window and journal.reset_s < user.window[0]:
+        journal = self.store.open(comp_id)
+        journal.begin_string = begin_string
+        # On a shard that the session has never read, its reports start at this logon.
+        for shard_number, seq in user.event_seqs.items():
+            if shard_number and seq and not journal.position(shard_number):
+                journal.advance(shard_number, seq)
+        if _is_first_logon_of_window(journal, user):
             journal.reset()
-        elif logon.get(141) != "Y" and journal.notes(OUTDATED):
-            # Going on would ask for lost orders again, and number reports as ones already read.
+        elif not resets and journal.notes(OUTDATED):
+            # Going on would ask for lost orders again, and would give new reports sequence numbers
+            # that the client has already read.
             raise LogonRefusedError(
-                f"the sequence numbers of {name} were lost or restored from a backup; "
+                f"the sequence numbers of {comp_id} were lost or restored from a backup; "
                 "log on with ResetSeqNumFlag=Y"
             )
-        elif logon.get(141) != "Y" and self._ctx.config.of(name).guard_resets:
+        elif not resets and self._ctx.config.of(comp_id).guard_resets:
             _guard_reset(journal, whole_number(logon.get(34, "")) or 0)
         self._logons.inc()
         return journal
 
     def application(self, user: Login, session: Session, connection: Connection) -> Dispatcher:
-        """The application of an admitted session."""
+        """Create the dispatcher that handles an admitted session's application messages."""
         journal = cast("StoredJournal", session.journal)
         peer = Peer(self._ctx, user, session, connection, journal, listings=self._listings)
         return Dispatcher(peer, self._members, self._margins)
 
     async def prune(self) -> None:
-        """Delete old messages for as long as the service runs."""
+        """Delete stored messages older than `keep_days`, for as long as the service runs."""
         while True:
             before_ns = time.time_ns() - self._ctx.config.keep_days * DAY_NS
             for row in self.store.sessions():
@@ -126,38 +138,46 @@ class Gateway:
                     await asyncio.sleep(0)
             await asyncio.sleep(PRUNE_EVERY_S)
 
-    def _tolerance(self, name: str) -> Tolerance:
-        config = self._ctx.config.of(name)
-        listed = frozenset((*config.ignore_tags, *config.echo_tags))
-        return Tolerance(config.unknown_tags == "ignore", listed)
+    def _tolerance(self, comp_id: str) -> Tolerance:
+        config = self._ctx.config.of(comp_id)
+        listed_tags = frozenset((*config.ignore_tags, *config.echo_tags))
+        return Tolerance(config.unknown_tags == "ignore", listed_tags)
 
-    def _refused(self, logon: Message, text: str) -> LogonRefusedError:
-        """Silent for a running sequence: the client would count a Logout, and so skip a report."""
-        name = logon[49]
-        if logon.get(141) == "Y" or self._ctx.config.of(name).explain_refusals:
+    def _logon_error(self, logon: Message, text: str) -> LogonRefusedError:
+        """Build the error that refuses a Logon.
+
+        A client that continues a sequence gets no Logout: it would count that message, and so skip
+        a report.
+        """
+        comp_id = logon[49]
+        if logon.get(141) == "Y" or self._ctx.config.of(comp_id).explain_refusals:
             return LogonRefusedError(text)
-        row = self.store.session(name)
+        row = self.store.session(comp_id)
         if row is None or row.next_out == 1:
             return LogonRefusedError(text)
-        return LogonRefusedError(f"{name}: {text}", silent=True)
+        return LogonRefusedError(f"{comp_id}: {text}", silent=True)
 
     def _copied_member(self, logon: Message) -> str:
-        """Whose drop copy a member of staff logs on to."""
+        """The member whose drop copy a staff Logon asks for. Raises LogonRefusedError."""
         settings = self._ctx.config.sessions.get(logon[49])
         if settings is not None and settings.staff:
             return settings.member
-        if logon.get(9406) == "Y" and (member := logon.get(115)):
-            return member
+        on_behalf_of = logon.get(115)
+        if logon.get(9406) == "Y" and on_behalf_of:
+            return on_behalf_of
         raise LogonRefusedError(
             "staff can have only a drop copy: send DropCopy (9406) Y, and the member's name in "
             "OnBehalfOfCompID (115)"
         )
 
     async def _principal(self, logon: Message, connection: Connection) -> Principal:
-        address = connection.peer.rpartition(":")[0]
+        """Authenticate by API key, or else by TLS client certificate."""
+        address, _, _ = connection.peer.rpartition(":")
         self._ctx.auth.admit(connection.transport, address)
-        key, secret = logon.get(553), logon.get(554)
-        if not key and ":" in logon.get(96, ""):  # FIX 4.2 defines neither of those tags
+        key = logon.get(553)
+        secret = logon.get(554)
+        # FIX 4.2 defines neither Username (553) nor Password (554), so its clients use RawData.
+        if not key and ":" in logon.get(96, ""):
             key, _, secret = logon[96].partition(":")
         if key and secret:
             return await self._ctx.auth.bearer(f"{key}:{secret}", address)
@@ -170,45 +190,71 @@ class Gateway:
             "`exctl apikey create --member NAME` makes one"
         )
 
-    def _refusal(self, name: str, member: str, owner: str) -> str:
+    def _admission_problem(self, comp_id: str, member: str, owner: str) -> str:
+        """Why a member may not log on under a SenderCompID, or "" if it may.
+
+        `owner` is the member in the stored session, or "" if the SenderCompID is new.
+        """
         config = self._ctx.config
-        settings = config.sessions.get(name)
+        settings = config.sessions.get(comp_id)
         if settings is None and config.configured_only:
-            return f"SenderCompID {name} is not configured; ask the operator to add it"
-        if member != (STAFF * settings.staff + settings.member if settings else owner or member):
-            return f"SenderCompID {name} belongs to another member; choose another"
+            return f"SenderCompID {comp_id} is not configured; ask the operator to add it"
+        if settings is None:
+            allowed_member = owner or member
+        elif settings.staff:
+            allowed_member = STAFF + settings.member
+        else:
+            allowed_member = settings.member
+        if member != allowed_member:
+            return f"SenderCompID {comp_id} belongs to another member; choose another"
         if owner and owner != member:
-            return f"another member has used {name}; it needs `exctl fix reset {name} --forget`"
-        if not (owner or settings) and self.store.count(member) >= config.member_sessions_max:
+            return (
+                f"another member has used {comp_id}; it needs `exctl fix reset {comp_id} --forget`"
+            )
+        is_new_claim = not (owner or settings)
+        if is_new_claim and self.store.count(member) >= config.member_sessions_max:
             return f"{member} has {config.member_sessions_max} SenderCompIDs; reuse one of them"
         if len(self.acceptor.connections) >= config.connections_max:
             return f"the gateway is at its limit of {config.connections_max} sessions"
         return ""
 
 
-def _guard_reset(journal: StoredJournal, seq: int) -> None:
-    """Refuse a client that has reset alone, also once its retries reach the expected number.
+def _is_first_logon_of_window(journal: StoredJournal, login: Login) -> bool:
+    """Whether the sequence numbers were last reset before the schedule's current window began."""
+    if login.window is None:
+        return False
+    start_s, _ = login.window
+    return journal.reset_s < start_s
 
-    It would get all kept reports again, and what it sent under lower numbers would be lost.
+
+def _guard_reset(journal: StoredJournal, seq: int) -> None:
+    """Refuse a client that has reset its sequence numbers without ResetSeqNumFlag.
+
+    It is still refused once its retries have counted up to the expected number. Otherwise it would
+    get all stored reports again, and what it sent under lower numbers would be lost.
     """
-    refused = journal.notes(TOO_LOW)
-    if seq >= journal.next_in and seq - 1 != refused.get(0):
-        if refused:
-            refused.put(0, None)
+    refusals = journal.notes(TOO_LOW)
+    is_too_low = seq < journal.next_in
+    follows_refused_logon = seq - 1 == refusals.get(0)
+    if not (is_too_low or follows_refused_logon):
+        if refusals:
+            refusals.put(0, None)
         return
-    text = (
-        f"MsgSeqNum too low, expecting {journal.next_in} but received {seq}"
-        if seq < journal.next_in
-        else f"MsgSeqNum {seq} continues a sequence that was too low"
-    ) + "; log on with ResetSeqNumFlag=Y, or have the operator set the numbers"
-    refused.put(0, seq)
+    if is_too_low:
+        text = f"MsgSeqNum too low, expecting {journal.next_in} but received {seq}"
+    else:
+        text = f"MsgSeqNum {seq} continues a sequence that was too low"
+    text += "; log on with ResetSeqNumFlag=Y, or have the operator set the numbers"
+    refusals.put(0, seq)
     journal.log("event", f"logon refused: {text}")
     journal.commit()
     raise LogonRefusedError(text, silent=seq != 1)
 
 
-async def _present(shard: Shard, principal: Principal, member: str) -> int:
-    if shard.number:  # which may not have the credentials yet
+async def _newest_event_seq(shard: Shard, principal: Principal, member: str) -> int:
+    """A shard's newest event, or the last one that the gateway heard of if the shard is down."""
+    # Only the home shard is asked with the client's credentials. Others may not have them yet.
+    if shard.number:
         status = await shard.if_up(shard.client.status())
         return status.last_seq if status else shard.heard_seq
     seq = await shard.if_up(newest_seq(shard.client_for(principal), member))

@@ -1,4 +1,8 @@
-"""FIX order requests as commands of the API. Every function may raise RefusalError."""
+"""Translate FIX orders, cancels, replaces and mass cancels to commands of the node's API.
+
+Every function may raise RefusalError. In the functions for a replace, `new` is the request read as
+a new order, `order` is the cached order, and `now` is the full order if it had to be queried.
+"""
 
 from __future__ import annotations
 
@@ -37,11 +41,14 @@ from exchange.services.fix.application.values import (
 )
 from exchange.services.fix.field_tables import AFTER_HOURS, SESSION_TAG
 
-_TRIGGER_TERMS = frozenset({1101, 1102, 1107, 1109})
+_TRIGGER_TAGS = frozenset({1101, 1102, 1107, 1109})
+"""The fields that describe a TriggerType (1100)."""
 _TEMPLATE_TAGS = (1, 8, 15, 18, 40, 47, 54, 59, 100, 528, 1084, 2362, 2964)
-_SPECIAL = _TRIGGER_TERMS.union(
+"""The fields whose values recur from order to order, so that their translation is cached."""
+_NO_TEMPLATE_TAGS = _TRIGGER_TAGS.union(
     (126, 211, 432, 836, 1094, 1100, 1138, 20001, 20004), TERM_TAGS.keys() - _TEMPLATE_TAGS
 )
+"""An order with one of these fields is translated in full."""
 _ON_CLOSE = {"5": "1", "B": "2"}
 """Market and limit on close, as FIX 4.2 writes what later versions put in TimeInForce."""
 _RULE_80A = CAPACITIES | {"I": api.ORDER_FLAG_AGENCY}
@@ -65,7 +72,7 @@ _STP_MODES = {
 
 
 class LiveOrder(msgspec.Struct, frozen=True, gc=False):
-    """An open order's status, and what a replace is compared with."""
+    """A FIX session's cached open order: its status, and the fields a replace is compared with."""
 
     order_id: int
     symbol: str
@@ -79,16 +86,17 @@ class LiveOrder(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def identity(self) -> int:
-        """OrderID (37)."""
+        """OrderID (37): the id under which the order was first accepted."""
         return self.first_order_id or self.order_id
 
 
 def new_order(
     message: Message, instrument: Instrument, listings: Listings
 ) -> PlainOrder | pb.NewOrder:
-    """A NewOrderSingle. Ordinary ones start from a cached translation of their recurring tags."""
+    """Translate a NewOrderSingle. An ordinary one starts from a cached template."""
     get = message.get
-    is_special = message[40] in {"P", "J"} or not _SPECIAL.isdisjoint(message.tags)
+    # OrdType P is pegged, and J is market if touched.
+    is_special = message[40] in {"P", "J"} or not _NO_TEMPLATE_TAGS.isdisjoint(message.tags)
     if is_special or len(message.raw) > _TEMPLATE_BYTES_MAX:
         order = _translate(message, instrument)
         _add_expiry(order, message, listings.zone(instrument))
@@ -98,19 +106,20 @@ def new_order(
     if template is None or template.instrument != instrument:
         if len(_templates) >= _TEMPLATES_MAX:
             _templates.clear()
-        template = _templates[key] = _template(instrument, key[1:])
-    like = template.order
+        template = _make_template(instrument, key[1:])
+        _templates[key] = template
+    prototype = template.order
     plain = PlainOrder(
         message[11],
-        like.symbol,
-        like.side,
-        like.ord_type,
-        like.time_in_force,
+        prototype.symbol,
+        prototype.side,
+        prototype.ord_type,
+        prototype.time_in_force,
         units(38, get(38), instrument.qty_decimals),
         price(44, get(44), template.scale),
-        like.account,
-        like.stp_mode,
-        like.flags,
+        prototype.account,
+        prototype.stp_mode,
+        prototype.flags,
     )
     if template.terms is None:
         return plain
@@ -119,46 +128,54 @@ def new_order(
     return order
 
 
-class _Template(msgspec.Struct):
+class _OrderTemplate(msgspec.Struct):
+    """The cached translation of a NewOrderSingle's fields other than id, quantity and price."""
+
     instrument: Instrument
     order: PlainOrder
     terms: api.OrderTerms | None
     scale: PriceScale
 
 
-_templates: dict[tuple[str | None, ...], _Template] = {}  # an instrument is slow to hash
+# The key is the symbol, because an instrument is slow to hash, and the values of _TEMPLATE_TAGS.
+_templates: dict[tuple[str | None, ...], _OrderTemplate] = {}
 
 
-def _template(instrument: Instrument, texts: tuple[str | None, ...]) -> _Template:
+def _make_template(instrument: Instrument, texts: tuple[str | None, ...]) -> _OrderTemplate:
     message = Message((tag, text) for tag, text in zip(_TEMPLATE_TAGS, texts, strict=True) if text)
     order = _translate(message, instrument)
-    plain = PlainOrder(*(getattr(order, name) for name in PlainOrder.__struct_fields__))
+    field_values = [getattr(order, name) for name in PlainOrder.__struct_fields__]
     terms = order.terms if order.HasField("terms") else None
-    return _Template(instrument, plain, terms, scales(instrument)[0])
+    price_scale, _ = scales(instrument)
+    return _OrderTemplate(instrument, PlainOrder(*field_values), terms, price_scale)
 
 
 def _translate(message: Message, instrument: Instrument) -> pb.NewOrder:
-    px, qty = scales(instrument)
+    """Translate every field of an order except its expiry."""
+    price_scale, qty_decimals = scales(instrument)
     get = message.get
-    ord_type, time_in_force = message[40], get(59, "0")
+    ord_type = message[40]
+    time_in_force = get(59, "0")
     if ord_type in _ON_CLOSE:
-        choice(dict.fromkeys("07"), 59, time_in_force)
-        ord_type, time_in_force = _ON_CLOSE[ord_type], "7"
+        choice(dict.fromkeys("07"), 59, time_in_force)  # Only Day and At the Close agree with it.
+        ord_type = _ON_CLOSE[ord_type]
+        time_in_force = "7"
     order = pb.NewOrder(
         cl_ord_id=get(11),
         symbol=instrument.symbol,
         side=choice(SIDES, 54, message[54]),
         ord_type=choice(ORD_TYPES, 40, ord_type),
         time_in_force=choice(TIMES_IN_FORCE, 59, time_in_force),
-        order_qty=units(38, get(38), qty),
-        price=price(44, get(44), px),
+        order_qty=units(38, get(38), qty_decimals),
+        price=price(44, get(44), price_scale),
         account=get(1),
-        flags=px.order_flags | SHORT_SALES.get(message[54], 0),
+        flags=price_scale.order_flags | SHORT_SALES.get(message[54], 0),
     )
     _add_instructions(order, message, instrument)
-    terms = _terms(order, message, instrument)
-    _add_trigger(order, terms, message, px)
-    if closes(order.side, terms.position_side):  # as reports show it, so a replace can repeat it
+    terms = _translate_terms(order, message, instrument)
+    _add_trigger(order, terms, message, price_scale)
+    # Reports show a closing order as reduce-only. With the same flag, a replace can repeat it.
+    if closes(order.side, terms.position_side):
         order.flags |= api.ORDER_FLAG_REDUCE_ONLY
     if terms.ByteSize():
         order.terms.CopyFrom(terms)
@@ -166,27 +183,29 @@ def _translate(message: Message, instrument: Instrument) -> pb.NewOrder:
 
 
 def _add_instructions(order: pb.NewOrder, message: Message, instrument: Instrument) -> None:
+    """Apply ExecInst, ExDestination, DisplayMethod, the capacity and self-match prevention."""
     choice({instrument.currency: 0}, 15, message.get(15, instrument.currency))
     for code in message.get(18, "").split():
         order.flags |= choice(_INSTRUCTIONS, 18, code)
     if message.get(Tag.PostOnlyReprice) == "Y":
-        order.flags = order.flags & ~api.ORDER_FLAG_POST_ONLY | api.ORDER_FLAG_POST_ONLY_REPRICE
+        order.flags &= ~api.ORDER_FLAG_POST_ONLY
+        order.flags |= api.ORDER_FLAG_POST_ONLY_REPRICE
     books = {"LIT": 0, instrument.mic: 0, "DARK": api.ORDER_FLAG_DARK_BOOK}
     order.flags |= choice(books, 100, message.get(100, "LIT").upper())
     order.flags |= choice({"1": 0, "4": api.ORDER_FLAG_HIDDEN}, 1084, message.get(1084, "1"))
     if capacity := message.get(528):
         order.flags |= choice(CAPACITIES, 528, capacity)
-    elif (capacity := message.get(47)) and message[8] == FIX42:
-        order.flags |= choice(_RULE_80A, 47, capacity)
-    if mode := message.get(2964):
-        order.stp_mode = choice(_STP_MODES, 2964, mode)
+    elif (rule_80a := message.get(47)) and message[8] == FIX42:
+        order.flags |= choice(_RULE_80A, 47, rule_80a)
+    if stp_code := message.get(2964):
+        order.stp_mode = choice(_STP_MODES, 2964, stp_code)
 
 
 def _add_expiry(order: pb.NewOrder, message: Message, zone: tzinfo) -> None:
-    if text := message.get(432):
-        expire_at(order, 432, text, end_of_day_ns(text, zone))
-    if text := message.get(126):
-        expire_at(order, 126, text, timestamp_ns(text))
+    if expire_date := message.get(432):
+        expire_at(order, 432, expire_date, end_of_day_ns(expire_date, zone))
+    if expire_time := message.get(126):
+        expire_at(order, 126, expire_time, timestamp_ns(expire_time))
 
 
 def end_of_day_ns(day: str, zone: tzinfo) -> int | None:
@@ -199,126 +218,158 @@ def end_of_day_ns(day: str, zone: tzinfo) -> int | None:
 
 
 def expire_at(order: pb.NewOrder, tag: int, text: str, ns: int | None) -> None:
-    """Set the expiry that a field gives."""
+    """Set an order's expiry to `ns`, which was parsed from the field `tag` with value `text`."""
     if ns is None or not 0 < ns <= INT64_MAX:
         raise RefusalError(f"{named(tag)} {text} is not a date from 1970 to 2261")
     order.expire_time.FromNanoseconds(ns)
 
 
-def _terms(order: pb.NewOrder, message: Message, instrument: Instrument) -> api.OrderTerms:
-    px, qty = scales(instrument)
+def _translate_terms(
+    order: pb.NewOrder, message: Message, instrument: Instrument
+) -> api.OrderTerms:
+    """Build an order's terms. Hiding, pegging and trailing also change `order` itself."""
+    price_scale, qty_decimals = scales(instrument)
     get = message.get
     terms = api.OrderTerms()
     for tag, term in TERM_TAGS.items():
         if tag in message:
-            setattr(terms, term.name, _term_value(term, message, px, qty))
+            setattr(terms, term.name, _term_value(term, message, price_scale, qty_decimals))
     if Tag.DisplayQty in message:
-        shown = units(1138, message[1138], qty)
-        if Tag.MaxFloor in message and shown != terms.display_qty:
+        display_qty = units(1138, message[1138], qty_decimals)
+        if Tag.MaxFloor in message and display_qty != terms.display_qty:
             raise RefusalError(f"{named(111)} and {named(1138)} differ; send one of them")
-        terms.display_qty = shown
+        terms.display_qty = display_qty
     if (Tag.MaxFloor in message or Tag.DisplayQty in message) and not terms.display_qty:
         order.flags |= api.ORDER_FLAG_HIDDEN
-    follows = {*get(18, "").split()} & {*PEGS, _TRAILING}
+    # A peg may be named in ExecInst (18), in PegPriceType (1094), or in both.
+    peg_codes = {*get(18, "").split()} & {*PEGS, _TRAILING}
     if Tag.PegPriceType in message:
-        follows.add(choice(_PEG_PRICE_TYPES, 1094, message[1094]))
-    if len(follows) > 1:
-        raise RefusalError(f"the order names the pegs {' '.join(sorted(follows))}; choose one")
-    if _TRAILING in follows:
-        choice(dict.fromkeys("P34"), 40, message[40])
+        peg_codes.add(choice(_PEG_PRICE_TYPES, 1094, message[1094]))
+    if len(peg_codes) > 1:
+        raise RefusalError(f"the order names the pegs {' '.join(sorted(peg_codes))}; choose one")
+    if _TRAILING in peg_codes:
+        choice(dict.fromkeys("P34"), 40, message[40])  # It must be pegged, stop or stop limit.
         has_limit = Tag.Price in message or message[40] == "4"
         order.ord_type = (
             api.ORD_TYPE_TRAILING_STOP_LIMIT if has_limit else api.ORD_TYPE_TRAILING_STOP
         )
         terms.trail_unit = choice(_TRAIL_UNITS, 836, get(836, "0"))
-        decimals = px.decimals if terms.trail_unit == api.TRAIL_UNIT_PRICE else 0
+        decimals = price_scale.decimals if terms.trail_unit == api.TRAIL_UNIT_PRICE else 0
         terms.trail = abs(units(211, required(message, 211), decimals))
         return terms
-    choice({"0": 0}, 836, get(836, "0"))
-    terms.peg_offset = units(211, get(211), px.decimals)
-    if follows:
-        terms.peg = PEGS[follows.pop()]
-    if order.ord_type == api.ORD_TYPE_PEGGED:
-        terms.peg_limit, order.price = order.price, 0
+    choice({"0": 0}, 836, get(836, "0"))  # The offset of any other peg must be a price.
+    terms.peg_offset = units(211, get(211), price_scale.decimals)
+    if peg_codes:
+        terms.peg = PEGS[peg_codes.pop()]
+    if order.ord_type == api.ORD_TYPE_PEGGED:  # Its Price (44) is the limit of the peg.
+        terms.peg_limit = order.price
+        order.price = 0
     return terms
 
 
-def _term_value(term: Term, message: Message, px: PriceScale, qty: int) -> int | str:
+def _term_value(
+    term: Term, message: Message, price_scale: PriceScale, qty_decimals: int
+) -> int | str:
+    tag = term.fix
+    text = message[tag]
     match term.unit:
         case Unit.PRICE:
-            return price(term.fix, message[term.fix], px)
-        case Unit.OFFSET | Unit.QUANTITY:
-            return units(
-                term.fix, message[term.fix], px.decimals if term.unit is Unit.OFFSET else qty
-            )
+            return price(tag, text, price_scale)
+        case Unit.OFFSET:
+            return units(tag, text, price_scale.decimals)
+        case Unit.QUANTITY:
+            return units(tag, text, qty_decimals)
         case Unit.CHOICE:
-            return choice(
-                {str(x.value): x.value for x in term.choices}, term.fix, message[term.fix]
-            )
+            values_by_code = {str(option.value): option.value for option in term.choices}
+            return choice(values_by_code, tag, text)
         case Unit.COUNT:
-            return _number(message, term.fix, digits_max=9)
-    return message[term.fix]
+            return _whole_number_field(message, tag, digits_max=9)
+    return text
 
 
 def _add_trigger(
-    order: pb.NewOrder, terms: api.OrderTerms, message: Message, px: PriceScale
+    order: pb.NewOrder, terms: api.OrderTerms, message: Message, price_scale: PriceScale
 ) -> None:
-    """Market-if-touched with a Price has a limit. TriggerType makes a plain order wait."""
+    """Apply the trigger fields.
+
+    Market-if-touched with a Price becomes limit-if-touched. TriggerType (1100) turns a market or
+    limit order into a stop or if-touched order, depending on its side and the trigger's direction.
+    """
     get = message.get
     order.flags |= choice(TRIGGER_SOURCES, 20004, get(20004, "T"))
     if order.ord_type == api.ORD_TYPE_MARKET_IF_TOUCHED and order.price:
         order.ord_type = api.ORD_TYPE_LIMIT_IF_TOUCHED
     if Tag.TriggerType not in message:
-        if given := _TRIGGER_TERMS.intersection(message):
-            raise RefusalError(f"{named(min(given))} needs {named(1100)}")
+        stray_tags = _TRIGGER_TAGS.intersection(message)
+        if stray_tags:
+            raise RefusalError(f"{named(min(stray_tags))} needs {named(1100)}")
         return
-    for tag, only in ((1100, "4"), (1101, "1"), (1107, "2")):  # price movement, activate, last
-        choice({only: 0}, tag, get(tag, only))
+    # The only supported trigger is a price movement that activates the order at the last trade.
+    for tag, supported_code in ((1100, "4"), (1101, "1"), (1107, "2")):
+        choice({supported_code: 0}, tag, get(tag, supported_code))
     if Tag.StopPx in message:
         raise RefusalError(f"give {named(99)} or {named(1102)}, not both")
-    rises = choice({"U": True, "D": False}, 1109, required(message, 1109))
-    stop, if_touched = choice(_TRIGGERED_TYPES, 40, message[40])
-    order.ord_type = stop if rises == (order.side == api.SIDE_BUY) else if_touched
-    terms.stop_price = price(1102, required(message, 1102), px)
+    triggers_on_rise = choice({"U": True, "D": False}, 1109, required(message, 1109))
+    stop_type, if_touched_type = choice(_TRIGGERED_TYPES, 40, message[40])
+    is_buy = order.side == api.SIDE_BUY
+    order.ord_type = stop_type if triggers_on_rise == is_buy else if_touched_type
+    terms.stop_price = price(1102, required(message, 1102), price_scale)
 
 
 def cancel(message: Message) -> PlainCancel:
-    """An OrderCancelRequest."""
-    return PlainCancel(message[11], *target(message, 41))
+    """Translate an OrderCancelRequest."""
+    cl_ord_id = message[11]
+    orig_cl_ord_id, order_id = target(message, 41)
+    return PlainCancel(cl_ord_id, orig_cl_ord_id, order_id)
 
 
 def target(message: Message, tag: int) -> tuple[str, int]:
-    """The order that a request names: by client order id in `tag`, else by OrderID."""
+    """The client order id in `tag` that names a request's order, or else its OrderID (37).
+
+    Returns both, with "" or 0 for the one that is not used.
+    """
     if message.get(tag, "NONE") == "NONE" and Tag.OrderID in message:
-        return "", _number(message, 37)
+        return "", _whole_number_field(message, 37)
     return required(message, tag), 0
 
 
 def replace(
     message: Message, new: pb.NewOrder, order: LiveOrder, now: api.Order | None
 ) -> pb.ReplaceOrder:
-    """An OrderCancelReplaceRequest, read as a `new` order. `now` is needed unless it `is_plain`."""
-    old = now.terms if now else api.OrderTerms()
-    for tag, is_same in (
+    """Translate an OrderCancelReplaceRequest. `now` may be None only if it `is_plain`."""
+    old_terms = now.terms if now else api.OrderTerms()
+    is_untriggered = bool(now and now.is_waiting)
+    has_same_peg = new.terms.peg == old_terms.peg
+    has_same_expiry = now and new.expire_time == now.expire_time
+    # These fields cannot be replaced. The first one that differs is named in the rejection.
+    fixed_fields = [
         (55, message.get(55) == order.symbol),
         (54, new.side == order.side),
-        (40, is_same_type(order.ord_type, new.ord_type, waits=bool(now and now.is_waiting))),
+        (40, is_same_type(order.ord_type, new.ord_type, waits=is_untriggered)),
         (59, new.time_in_force == order.time_in_force),
         (1, new.account == order.account),
-        (18, new.terms.peg == old.peg),
-        (1094, new.terms.peg == old.peg),
-        *((tag, _is_kept(t, old, new.terms)) for tag, t in TERM_TAGS.items() if not t.replace),
+        (18, has_same_peg),
+        (1094, has_same_peg),
+        *(
+            (tag, _is_term_unchanged(term, old_terms, new.terms))
+            for tag, term in TERM_TAGS.items()
+            if not term.replace
+        ),
         (2964, now and new.stp_mode == now.stp_mode),
-        (211, new.terms.trail_unit == old.trail_unit),
-        *((tag, now and new.expire_time == now.expire_time) for tag in (126, 432)),
-    ):
+        (211, new.terms.trail_unit == old_terms.trail_unit),
+        (126, has_same_expiry),
+        (432, has_same_expiry),
+    ]
+    for tag, is_same in fixed_fields:
         if tag in message and not is_same:
             raise RefusalError(f"a replace cannot change {named(tag)}; cancel and enter the order")
-    repriced = api.ORDER_FLAG_POST_ONLY if order.flags & api.ORDER_FLAG_POST_ONLY_REPRICE else 0
-    if new.flags & ~(order.flags | old.more_flags | repriced):
+    allowed_flags = order.flags | old_terms.more_flags
+    if order.flags & api.ORDER_FLAG_POST_ONLY_REPRICE:  # Reports show such an order as post-only.
+        allowed_flags |= api.ORDER_FLAG_POST_ONLY
+    if new.flags & ~allowed_flags:
         raise RefusalError("a replace cannot add an instruction; cancel and enter the order")
     for tag, value in ((38, new.order_qty), (44, new.price or new.terms.peg_limit)):
-        if tag in message and not value:  # the API would take 0 for "unchanged"
+        if tag in message and not value:  # The API would take 0 for "unchanged".
             raise RefusalError(f"{named(tag)} must not be 0 in a replace")
     orig_cl_ord_id, order_id = target(message, 41)
     command = pb.ReplaceOrder(
@@ -328,12 +379,14 @@ def replace(
         order_qty=new.order_qty,
         price=new.price,
     )
-    for term in filter(attrgetter("replace"), NAMED_TERMS):
+    for term in NAMED_TERMS:
+        if not term.replace:
+            continue
         value = getattr(new.terms, term.name)
-        is_given = (
-            (term.fix or Tag.PegOffsetValue) in message if term.unit is Unit.OFFSET else value
-        )
-        if is_given and value != getattr(old, term.name):
+        is_stated = value
+        if term.unit is Unit.OFFSET:  # An offset may be set to 0, so the tag's presence decides.
+            is_stated = (term.fix or Tag.PegOffsetValue) in message
+        if is_stated and value != getattr(old_terms, term.name):
             setattr(command.terms, term.name, value)
     if new.flags & api.ORDER_FLAG_PRICE_SCALED:
         command.terms.price_scaled = True
@@ -341,13 +394,15 @@ def replace(
 
 
 def plain_replace(message: Message, new: PlainOrder, order: LiveOrder) -> PlainReplace | None:
-    """As `replace` for a request that `is_plain`; None unless it restates all the order's terms."""
+    """Translate a replace that `is_plain`. Returns None unless it restates the whole order."""
     is_restated = _fixed_terms(new) == _fixed_terms(order) and new.account in {"", order.account}
     if not (is_restated and new.order_qty and new.price):
         return None
+    orig_cl_ord_id, order_id = target(message, 41)
     return PlainReplace(
         new.cl_ord_id,
-        *target(message, 41),
+        orig_cl_ord_id,
+        order_id,
         order_qty=new.order_qty,
         price=new.price,
         price_scaled=bool(new.flags & api.ORDER_FLAG_PRICE_SCALED),
@@ -358,7 +413,10 @@ _fixed_terms = attrgetter("symbol", "side", "ord_type", "time_in_force", "flags"
 
 
 def is_same_type(old: int, new: int, *, waits: bool) -> bool:
-    """Released stops and market-to-limit orders are limit orders; either type may be repeated."""
+    """Whether a replace repeats its order's type. `waits` says that the order is not yet released.
+
+    Released stops and market-to-limit orders are limit orders, so either type may be repeated.
+    """
     becomes_limit = {old, new} in (
         {api.ORD_TYPE_LIMIT, api.ORD_TYPE_MARKET_TO_LIMIT},
         {api.ORD_TYPE_LIMIT, api.ORD_TYPE_STOP_LIMIT},
@@ -367,35 +425,39 @@ def is_same_type(old: int, new: int, *, waits: bool) -> bool:
     return old == new or (becomes_limit and not waits)
 
 
-def _is_kept(term: Term, old: api.OrderTerms, new: api.OrderTerms) -> bool:
-    before = getattr(old, term.name)
-    if term.unit is Unit.ID:  # the linked order's id may have changed
-        return bool(before)
-    return term.unit is not Unit.CASH and bool(before == getattr(new, term.name))
+def _is_term_unchanged(term: Term, old: api.OrderTerms, new: api.OrderTerms) -> bool:
+    old_value = getattr(old, term.name)
+    if term.unit is Unit.ID:  # The linked order's id may have changed, so any id is accepted.
+        return bool(old_value)
+    return term.unit is not Unit.CASH and bool(old_value == getattr(new, term.name))
 
 
 def check_restated(
     message: Message, new: pb.NewOrder, order: LiveOrder, now: api.Order | None
 ) -> None:
     """Refuse a replace that leaves out an instruction, which in FIX means to remove it."""
-    old = now.terms if now else api.OrderTerms()
-    missing = (order.flags | old.more_flags) & ~new.flags
-    if new.flags & api.ORDER_FLAG_POST_ONLY:  # as reports show a repricing order
-        missing &= ~api.ORDER_FLAG_POST_ONLY_REPRICE
+    old_terms = now.terms if now else api.OrderTerms()
+    missing_flags = (order.flags | old_terms.more_flags) & ~new.flags
+    if new.flags & api.ORDER_FLAG_POST_ONLY:  # Reports show a repricing order as post-only.
+        missing_flags &= ~api.ORDER_FLAG_POST_ONLY_REPRICE
+    omitted_flags = ((tag, missing_flags & flags) for tag, flags in _FLAGS_BY_TAG.items())
+    omitted_terms = (
+        (tag, getattr(old_terms, term.name) and not getattr(new.terms, term.name))
+        for tag, term in REPORTED_TERMS.items()
+        if tag != Tag.StopPx
+    )
     for tag, is_left_out in (
-        *((tag, missing & flags) for tag, flags in _FLAGS_BY_TAG.items()),
+        *omitted_flags,
         (59, new.time_in_force != order.time_in_force),
-        *(
-            (tag, getattr(old, term.name) and not getattr(new.terms, term.name))
-            for tag, term in REPORTED_TERMS.items()
-            if tag != Tag.StopPx
-        ),
-        (211, old.peg_offset and Tag.PegOffsetValue not in message),
-        (44, old.peg_limit and not new.terms.peg_limit),
+        *omitted_terms,
+        (211, old_terms.peg_offset and Tag.PegOffsetValue not in message),
+        (44, old_terms.peg_limit and not new.terms.peg_limit),
     ):
         if is_left_out:
-            text = f"a replace must repeat the order's {named(tag)}; to remove that, cancel"
-            raise RefusalError(f"{text} and enter the order")
+            raise RefusalError(
+                f"a replace must repeat the order's {named(tag)}; to remove that, cancel "
+                "and enter the order"
+            )
 
 
 _FLAGS_BY_TAG = {
@@ -404,20 +466,23 @@ _FLAGS_BY_TAG = {
     111: api.ORDER_FLAG_HIDDEN,
     20004: sum(TRIGGER_SOURCES.values()),
 }
-_TERMS = frozenset({126, 211, 432, 1094, 1100, 1138, 2964, *TERM_TAGS})
+_UNCACHED_TAGS = frozenset({126, 211, 432, 1094, 1100, 1138, 2964, *TERM_TAGS})
+"""Fields that a `LiveOrder` does not hold, so that a replace with one needs a query."""
 
 
 def is_plain(message: Message, order: LiveOrder) -> bool:
     """Whether a replace can be translated without the order's present terms."""
-    if (codes := message.get(18)) and any(FLAGS.get(x, 0) > LOW_FLAGS for x in codes.split()):
+    exec_inst = message.get(18)
+    # Flags above LOW_FLAGS are kept in the order's terms.
+    if exec_inst and any(FLAGS.get(code, 0) > LOW_FLAGS for code in exec_inst.split()):
         return False
     if SESSION_TAG in message and AFTER_HOURS in message.every(SESSION_TAG):
         return False
-    return order.ord_type == api.ORD_TYPE_LIMIT and _TERMS.isdisjoint(message.tags)
+    return order.ord_type == api.ORD_TYPE_LIMIT and _UNCACHED_TAGS.isdisjoint(message.tags)
 
 
 def mass_cancel(message: Message) -> pb.MassCancel:
-    """An OrderMassCancelRequest."""
+    """Translate an OrderMassCancelRequest, for one security (530=1) or all orders (530=7)."""
     by_symbol = choice({"1": True, "7": False}, 530, message[530])
     return pb.MassCancel(
         cl_ord_id=message[11],
@@ -427,7 +492,7 @@ def mass_cancel(message: Message) -> pb.MassCancel:
     )
 
 
-def _number(message: Message, tag: int, digits_max: int = 18) -> int:
+def _whole_number_field(message: Message, tag: int, digits_max: int = 18) -> int:
     value = whole_number(message.get(tag, "0"), digits_max)
     if value is None:
         text = f"{named(tag)} {message[tag][:50]!r} is not a number of up to {digits_max} digits"

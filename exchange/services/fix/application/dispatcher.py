@@ -1,4 +1,4 @@
-"""The application of one session: queue its requests and hand each to its desk, in order."""
+"""Queue a FIX session's application messages and route each to its handler, in order."""
 
 from __future__ import annotations
 
@@ -32,94 +32,117 @@ QUEUED_BYTES_MAX = 256 * 1024
 DRAIN_S = 2
 """After a disconnect, queued orders get this long to reach the exchange."""
 
+# Values of BusinessRejectReason (380).
 UNSUPPORTED_MESSAGE_TYPE = 3
 NOT_AUTHORIZED = 6
-_POSS_DUP, _POSS_RESEND = Tag.PossDupFlag.value, 97
+
+_POSS_DUP = Tag.PossDupFlag.value
+_POSS_RESEND = 97
 
 
 class Dispatcher:
-    """See the module docstring."""
+    """Routes one FIX session's requests to their handlers by MsgType, in order of arrival.
+
+    It also checks the login's permission for each MsgType, and runs the session's background tasks.
+    """
 
     def __init__(
         self, peer: Peer, members: MemberReports, margins: MarginFeed | None = None
     ) -> None:
-        self._peer, self._margins = peer, margins
-        self._orders = orders = OrderEntry(peer, members.of(peer.login))
-        self._parents = ParentOrders(peer, orders.naming)
+        self._peer = peer
+        self._margins = margins
+        self._orders = OrderEntry(peer, members.of(peer.login))
+        self._parents = ParentOrders(peer, self._orders.naming)
         self._is_idle = False
-        self._checks_time = peer.config.check_transact_time
-        self._routes: dict[str, list[Desk]] = {}
-        self._forbidden: dict[str, str] = {}
+        self._checks_transact_time = peer.config.check_transact_time
+        self._handlers: dict[str, list[Desk]] = {}  # by MsgType
+        self._forbidden: dict[str, str] = {}  # the text of the reject, by MsgType
         self._queue: deque[Message] = deque()
         self._queued_bytes = 0
         self._arrived = asyncio.Event()
-        for desk in (
+        # Parent orders come first: they take some messages of the same types as ordinary orders.
+        for handler in (
             self._parents,
-            orders,
-            OrderStatus(peer, orders),
+            self._orders,
+            OrderStatus(peer, self._orders),
             TradeCapture(peer),
             MarketData(peer),
             ReferenceData(peer),
             Positions(peer),
             MarginRequests(peer),
         ):
-            for msg_type, permission in desk.permissions.items():
-                self._routes.setdefault(msg_type, []).append(desk)
-                if peer.login.drop_copy and permission is Permission.ORDER_SESSION:
-                    self._forbidden[msg_type] = "a drop copy session takes no orders"
-                try:
-                    require(peer.login.principal, permission)
-                except ClientFault as error:
-                    self._forbidden[msg_type] = str(error)
-                if peer.login.copied_member and permission is not Permission.PUBLIC:
-                    self._forbidden[msg_type] = "a staff drop copy takes no orders or order queries"
+            self._register(handler)
+
+    def _register(self, handler: Desk) -> None:
+        login = self._peer.login
+        for msg_type, permission in handler.permissions.items():
+            self._handlers.setdefault(msg_type, []).append(handler)
+            if login.drop_copy and permission is Permission.ORDER_SESSION:
+                self._forbidden[msg_type] = "a drop copy session takes no orders"
+            try:
+                require(login.principal, permission)
+            except ClientFault as error:
+                self._forbidden[msg_type] = str(error)
+            if login.copied_member and permission is not Permission.PUBLIC:
+                self._forbidden[msg_type] = "a staff drop copy takes no orders or order queries"
 
     def on_message(self, message: Message) -> None:
-        """Queue a request."""
-        peer, msg_type = self._peer, message[35]
+        """Take an application message from the session layer: enter, queue or reject it."""
+        peer = self._peer
+        msg_type = message[35]
         if msg_type in self._forbidden:
             text = self._forbidden[msg_type]
             peer.session.business_reject(message, NOT_AUTHORIZED, text, message.get(11, ""))
-        elif msg_type in self._routes:
-            age_s = 0.0
-            if msg_type in OrderEntry.permissions:
-                if self._checks_time or _POSS_DUP in message or _POSS_RESEND in message:
-                    age_s = 0 if msg_type == "F" else age_of(message, peer.config)
-                peer.journal.unanswered[message.raw] = time.time() - age_s
-            if not self._queue:
-                is_fresh = age_s <= peer.config.order_age_max_s
-                if (
-                    msg_type in {"D", "F", "G"}
-                    and self._is_idle
-                    and is_fresh
-                    and self._enter(message)
-                ):
+            return
+        if msg_type not in self._handlers:
+            # A Reject (3) or BusinessMessageReject (j) is logged and never answered.
+            if msg_type not in {"3", "j"}:
+                text = f"MsgType {msg_type} is not supported; use one of {' '.join(self._handlers)}"
+                peer.session.business_reject(message, UNSUPPORTED_MESSAGE_TYPE, text)
+            return
+        age_s = 0.0
+        if msg_type in OrderEntry.permissions:
+            may_be_old = (
+                self._checks_transact_time or _POSS_DUP in message or _POSS_RESEND in message
+            )
+            if may_be_old and msg_type != "F":  # The cancel of one order is never stale.
+                age_s = age_of(message, peer.config)
+            peer.journal.unanswered[message.raw] = time.time() - age_s
+        if not self._queue:
+            is_fresh = age_s <= peer.config.order_age_max_s
+            if msg_type in {"D", "F", "G"} and self._is_idle and is_fresh:
+                is_handled = self._handle_at_once(message)
+                if is_handled:
                     return
-                self._arrived.set()
-            self._queue.append(message)
-            self._queued_bytes += len(message.raw)
-            if self._queued_bytes > QUEUED_BYTES_MAX:
-                peer.connection.hold(held=True)
-        elif msg_type not in {"3", "j"}:  # rejects are logged and never answered
-            text = f"MsgType {msg_type} is not supported; use one of {' '.join(self._routes)}"
-            peer.session.business_reject(message, UNSUPPORTED_MESSAGE_TYPE, text)
+            self._arrived.set()
+        self._queue.append(message)
+        self._queued_bytes += len(message.raw)
+        if self._queued_bytes > QUEUED_BYTES_MAX:
+            peer.connection.hold(held=True)
 
-    def _enter(self, message: Message) -> bool:
-        """Deal with a request at once, which saves a turn of the loop. False if it must queue."""
+    def _handle_at_once(self, message: Message) -> bool:
+        """Enter or reject an order request without queueing, which saves a turn of the event loop.
+
+        Returns False if the request must be queued after all.
+        """
         try:
-            return not self._parents.takes(message) and self._orders.enter(message)
+            if self._parents.takes(message):
+                return False
+            return self._orders.enter(message)
         except Exception as error:  # outermost: answered and logged
             self._refuse(self._orders, message, error)
             return True
 
-    def _refuse(self, desk: Desk, message: Message, error: Exception) -> None:
+    def _refuse(self, handler: Desk, message: Message, error: Exception) -> None:
         if isinstance(error, RefusalError):
-            desk.refuse(message, error)
+            handler.refuse(message, error)
         elif isinstance(error, ClientError):
-            desk.refuse(message, RefusalError(str(error)))
-        else:  # a stored request must not fail every logon
+            handler.refuse(message, RefusalError(str(error)))
+        else:
+            # Even a bug gets an answer. Otherwise the request would stay stored, and would fail
+            # again at every logon.
             self._peer.ctx.log.error("cannot handle %r", message.redacted(), exc_info=error)
-            desk.refuse(message, RefusalError("the gateway failed on this request"))
+            handler.refuse(message, RefusalError("the gateway failed on this request"))
 
     async def run(self) -> None:
         """Serve the session until its connection closes."""
@@ -137,35 +160,40 @@ class Dispatcher:
 
     async def _serve(self) -> None:
         peer = self._peer
-        ctx, principal, name = peer.ctx, peer.login.principal, peer.session.identity.remote
-        ctx.audit("login", principal, action="FIX Logon", detail=name)
+        ctx = peer.ctx
+        principal = peer.login.principal
+        comp_id = peer.session.identity.remote
+        ctx.audit("login", principal, action="FIX Logon", detail=comp_id)
         stop_watching = ctx.auth.watch(principal, lambda fault: peer.session.abort(str(fault)))
         try:
-            worker = peer.spawn(self._work())
+            worker = peer.spawn(self._handle_queue())
             peer.spawn(send_news(peer))
-            gets_forced = peer.config.forced_reports or peer.login.drop_copy
-            if self._margins is not None and peer.config.margin_news and gets_forced:
+            gets_forced_orders = peer.config.forced_reports or peer.login.drop_copy
+            if self._margins is not None and peer.config.margin_news and gets_forced_orders:
                 peer.spawn(send_margin_news(peer, self._margins))
             if peer.login.window:
-                peer.spawn(self._close_at(peer.login.window[1]))
+                _, end_s = peer.login.window
+                peer.spawn(self._log_out_at(end_s))
             await peer.connection.closed.wait()
-            self._arrived.set()
+            self._arrived.set()  # This wakes the worker, which ends once its queue is empty.
             if peer.journal.unanswered:
-                with suppress(TimeoutError):  # the rest is settled at the next logon
+                with suppress(TimeoutError):  # The rest is settled at the next logon.
                     async with asyncio.timeout(DRAIN_S):
                         await asyncio.wait([worker])
                         await self._orders.settle()
         finally:
             stop_watching()
-            ctx.audit("logout", principal, action="FIX Logout", detail=name)
+            ctx.audit("logout", principal, action="FIX Logout", detail=comp_id)
 
-    async def _close_at(self, end: float) -> None:
-        while (left := end - time.time()) > 0:  # noqa: ASYNC110 - the wall clock may be stepped
-            await asyncio.sleep(min(left, 1))
+    async def _log_out_at(self, end_s: float) -> None:
+        while (left_s := end_s - time.time()) > 0:  # noqa: ASYNC110 - the wall clock may be stepped
+            await asyncio.sleep(min(left_s, 1))
         self._peer.session.logout("the scheduled session has ended")
 
-    async def _work(self) -> None:
-        connection, queue = self._peer.connection, self._queue
+    async def _handle_queue(self) -> None:
+        """Handle requests one at a time, starting with those that earlier connections left."""
+        connection = self._peer.connection
+        queue = self._queue
         recovered = await self._orders.start()
         queue.extendleft(reversed(recovered))
         self._queued_bytes += sum(len(message.raw) for message in recovered)
@@ -173,12 +201,12 @@ class Dispatcher:
             while queue:
                 message = queue.popleft()
                 self._queued_bytes -= len(message.raw)
-                for desk in self._routes[message[35]]:
-                    if desk.takes(message):
+                for handler in self._handlers[message[35]]:
+                    if handler.takes(message):
                         try:
-                            await desk.handle(message)
+                            await handler.handle(message)
                         except Exception as error:  # outermost: answered and logged
-                            self._refuse(desk, message, error)
+                            self._refuse(handler, message, error)
                         break
             if connection.closed.is_set():
                 return

@@ -28,14 +28,15 @@ from exchange.services.fix.field_tables import (
 
 
 class FieldPolicy:
-    """That of one session.
+    """Decides which fields of one FIX session's order requests are ignored, and which reject them.
 
     Attributes:
         ignored: the tags that the operator has declared harmless.
     """
 
     def __init__(self, ignored: Iterable[int], *, is_strict: bool) -> None:
-        self.ignored, self._is_strict = frozenset(ignored), is_strict
+        self.ignored = frozenset(ignored)
+        self._is_strict = is_strict
 
     def trading_sessions(self, message: Message, rules_version: int) -> list[str]:
         """The TradingSessionIDs that count. A lax session ignores what the market cannot apply."""
@@ -46,34 +47,38 @@ class FieldPolicy:
 
     def check(self, message: Message, *, is_parent: bool = False) -> None:
         """Raise RefusalError for the first field that can be neither applied nor ignored."""
-        tags, kind = message.tags, PARENT if is_parent else message[35]
-        find = _cached_doubts if len(tags) <= CACHED_FIELDS_MAX else _doubts
-        only = ONLY_IN_ORDERS if kind in {"D", "G"} else ONLY
-        for at in find(kind, tags, self.ignored, is_strict=self._is_strict):
-            tag, value = tags[at], message.texts[at]
-            if tag not in only:
+        tags = message.tags
+        kind = PARENT if is_parent else message[35]
+        find_suspects = _cached_suspects if len(tags) <= CACHED_FIELDS_MAX else _suspect_positions
+        allowed_values = ONLY_IN_ORDERS if kind in {"D", "G"} else ONLY
+        for position in find_suspects(kind, tags, self.ignored, is_strict=self._is_strict):
+            tag = tags[position]
+            value = message.texts[position]
+            if tag in allowed_values:
+                allowed = allowed_values[tag]
+                normalized = value.rstrip("0").rstrip(".") if "." in value else value
+                if normalized in allowed:
+                    continue
+                text = f"{named(tag)} {value[:20]!r} is not supported; use {allowed[0]}"
+                if allowed != ONLY[tag]:  # Orders allow one more value, which comes last.
+                    text += f" or {allowed[-1]}"
+            else:
                 where = " in a parent order" if is_parent else ""
                 text = f"{named(tag)} is not supported{where}; leave it out"
-            elif (value.rstrip("0").rstrip(".") if "." in value else value) not in only[tag]:
-                text = f"{named(tag)} {value[:20]!r} is not supported; use {only[tag][0]}"
-                if only[tag] != ONLY[tag]:
-                    text += f" or {only[tag][-1]}"
-            else:
-                continue
             raise RefusalError(text, RejectReason.INSTRUCTION_NOT_SUPPORTED)
 
 
-def _doubts(
+def _suspect_positions(
     kind: str, tags: tuple[int, ...], ignored: frozenset[int], *, is_strict: bool
 ) -> list[int]:
-    """The positions of the fields that reject a request, or may for their value."""
+    """The positions of the fields that reject a request, outright or for some of their values."""
     accepted = ENVELOPE | APPLIED[kind] | HARMLESS | ignored
     checked = ALWAYS_CHECKED | ORDER if kind == PARENT else ALWAYS_CHECKED
     return [
-        at
-        for at, tag in enumerate(tags)
+        position
+        for position, tag in enumerate(tags)
         if tag not in accepted and (tag in checked or (is_strict and not is_private(tag)))
     ]
 
 
-_cached_doubts = lru_cache(maxsize=1024)(_doubts)
+_cached_suspects = lru_cache(maxsize=1024)(_suspect_positions)

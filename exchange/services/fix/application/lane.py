@@ -1,6 +1,6 @@
 """Send one FIX session's commands to one shard, in order, over an order session.
 
-The order sessions of all FIX sessions share one link to the shard.
+The order sessions of all FIX sessions share one gateway link to the shard.
 """
 
 from __future__ import annotations
@@ -25,10 +25,15 @@ from exchange.services.fix.application.values import STALE, RefusalError
 from exchange.services.runtime import Shard
 
 Entry = tuple[Message, AnyCommand]
+"""A FIX request and a command made from it. A plain pair, because each order allocates one."""
 
 
 class Lane:
-    """`refuse` rejects a request, and `reroute` queues a command again by its symbol."""
+    """Sends one FIX session's order commands to one shard in order, and resends after a failover.
+
+    `refuse` rejects a request, and `reroute` queues a command again for the shard of a symbol.
+    Ordinary answers do not pass through here: they come from the execution stream.
+    """
 
     def __init__(
         self,
@@ -38,28 +43,36 @@ class Lane:
         refuse: Callable[[Message, RefusalError], None],
         reroute: Callable[[Entry, str], object],
     ) -> None:
-        self._peer, self._shard, self._executions = peer, shard, executions
-        self._refuse, self._reroute = refuse, reroute
+        self._peer = peer
+        self._shard = shard
+        self._executions = executions
+        self._refuse = refuse
+        self._reroute = reroute
         self._waiting = executions.waiting
         self._age_max_s = peer.config.order_age_max_s
         self._unanswered = peer.journal.unanswered
         self._machine = SessionMachine[Entry]()
-        self._unsent, self._sent = self._machine.unsent, self._machine.sent
+        self._unsent = self._machine.unsent
+        self._sent = self._machine.sent
         self._misrouted: list[Entry] = []
-        self._repeats: list[tuple[Entry, pb.CommandResult]] = []
-        self._repeating, self._rerouting = asyncio.Lock(), asyncio.Lock()
+        self._duplicates: list[tuple[Entry, pb.CommandResult]] = []
+        self._duplicates_lock = asyncio.Lock()
+        self._reroute_lock = asyncio.Lock()
         self._wake = asyncio.Event()
         self._carrier: Carrier | None = None
         self._has_results = False
-        self._has_waited = False  # a resent request may be older than the first in the queue
-        executions.queued[shard] = lambda: {post.tag[1].cl_ord_id for post in self._unsent}
+        # Set when an order session opens. A resent request may be older than the first in the
+        # queue, so the age of the first is then not enough to check.
+        self._must_check_all_ages = False
+        executions.queued[shard] = self._unsent_cl_ord_ids
 
     def put(self, entry: Entry) -> int:
         """Queue a command, or reject it if the shard is down. Returns how many are queued."""
         if self._shard.is_down:
             self._fail(entry, f"not entered: {self._shard.outage().message}")
         else:
-            self._machine.add(self._machine.encode(entry[1]), entry)
+            _, command = entry
+            self._machine.add(self._machine.encode(command), entry)
             if self._carrier is None:
                 self._wake.set()
             else:
@@ -75,43 +88,53 @@ class Lane:
             try:
                 await self._run_session()
             except ClientError as error:
-                self._note_break(error)
+                self._log_interruption(error)
                 if not isinstance(error, UnavailableError) or self._shard.is_down:
                     for post in self._machine.drop():
                         self._fail(post.tag, str(error))
-                self._drop_stale()
+                self._reject_stale()
                 await asyncio.sleep(RETRY_S)
 
     async def _run_session(self) -> None:
-        """Return when an order session has ended. Raises ClientError if none can be opened."""
-        peer, ends = self._peer, asyncio.Queue[ClientError]()
+        """Run one order session until it ends. Raises ClientError if none can be opened."""
+        peer = self._peer
+        end_reasons = asyncio.Queue[ClientError]()
         await self._executions.naming.register(self._shard)
-        carrier = await Session(
-            *(peer.shared(self._shard), self._machine, self._on_answer, ends.put_nowait),
+        session = Session(
+            peer.shared(self._shard),
+            self._machine,
+            self._on_answer,
+            end_reasons.put_nowait,
             cancel_on_disconnect=peer.login.cancel_on_disconnect,
             omit_reports=True,
-        ).log_on()
+        )
+        carrier = await session.log_on()
         self._has_results = False
         try:
             self._executions.own(carrier.logon)
-            await self._resolve_doubt(carrier.epoch)
-            self._has_waited = True
+            await self._requeue_unanswered(carrier.epoch)
+            self._must_check_all_ages = True
             self._carrier = carrier
             peer.connection.after_commit(self._send)
-            self._note_break(await ends.get())
+            end_reason = await end_reasons.get()
+            self._log_interruption(end_reason)
         except ClientError as error:
-            self._note_break(error)
+            self._log_interruption(error)
         finally:
             self._carrier = None
             carrier.leave()
-        if not self._has_results:  # it may end again at once
+        if not self._has_results:  # The next session may also end at once, so do not spin.
             await asyncio.sleep(RETRY_S / 10)
 
-    def _note_break(self, error: ClientError) -> None:
+    def _log_interruption(self, error: ClientError) -> None:
         self._peer.journal.log("event", f"order entry interrupted: {error}")
 
-    async def _resolve_doubt(self, epoch: int) -> None:
-        # The new logon is in the log behind everything that the old order session entered.
+    async def _requeue_unanswered(self, epoch: int) -> None:
+        """Find out which commands of the last order session arrived, and queue the rest again.
+
+        The new logon is in the log behind everything that the old order session entered. So a
+        command that is unanswered when the stream has been read to the present never arrived.
+        """
         if self._sent or not self._executions.knows_forks(self._shard, epoch):
             await self._shard.sync()
         if self._sent or self._executions.forks_ahead(self._shard):
@@ -120,77 +143,107 @@ class Lane:
             self._drop_answered()
 
     def _send(self) -> None:
-        """Post what is queued. Its requests and the order session's id have been committed."""
-        self._drop_stale()
+        """Send what is queued. Its requests and the order session's id have been committed."""
+        self._reject_stale()
         if self._carrier is not None:
             self._carrier.flush()
 
     def _on_answer(self, post: Post[Entry]) -> None:
+        """Act on a result that the execution stream will not answer: a move, fault or duplicate."""
         self._has_results = True
-        entry, (result,) = post.tag, post.results
+        entry = post.tag
+        (result,) = post.results
         if type(result) is PlainResult:
             return
         if self._peer.ctx.is_sharded and is_misrouted(result):
             self._misrouted.append(entry)
-            if len(self._misrouted) == 1:
-                self._peer.spawn(self._follow_move())
-        elif result.HasField("fault"):
+            if len(self._misrouted) == 1:  # One task takes all that have collected when it starts.
+                self._peer.spawn(self._reroute_misrouted())
+            return
+        if result.HasField("fault"):
             self._fail(entry, f"{result.fault.reason}: {result.fault.message}")
-        elif (reports[0] if (reports := result.reports) else result.mass_cancel_report).poss_dup:
-            self._repeats.append((entry, result))
-            if len(self._repeats) == 1:
-                self._peer.spawn(self._answer_repeats())
+            return
+        reports = result.reports
+        first_report = reports[0] if reports else result.mass_cancel_report
+        if first_report.poss_dup:
+            self._duplicates.append((entry, result))
+            if len(self._duplicates) == 1:
+                self._peer.spawn(self._answer_duplicates())
 
-    async def _follow_move(self) -> None:
+    async def _reroute_misrouted(self) -> None:
         """Send commands again that met a stale directory or a symbol in transit."""
-        entries, self._misrouted = self._misrouted, []
-        async with self._rerouting:
+        entries = self._misrouted
+        self._misrouted = []
+        async with self._reroute_lock:
             await asyncio.sleep(RETRY_S / 10)
             await self._peer.ctx.sync()
-            for entry in filter(self._is_waiting, entries):
-                order = self._executions.live.get(entry[0].get(41, ""))
-                named = getattr(entry[1], "symbol", "") or entry[0].get(55, "")
-                symbol = order.symbol if order else named
-                if symbol and self._unanswered.get(entry[0].raw, 0) > time.time() - self._age_max_s:
+            for entry in entries:
+                if not self._is_waiting(entry):
+                    continue
+                request, command = entry
+                order = self._executions.live.get(request.get(41, ""))
+                stated_symbol = getattr(command, "symbol", "") or request.get(55, "")
+                symbol = order.symbol if order else stated_symbol
+                arrived_s = self._unanswered.get(request.raw, 0)
+                if symbol and arrived_s > time.time() - self._age_max_s:
                     self._reroute(entry, symbol)
                 else:
                     self._fail(entry, "not entered: the symbol is moving to another shard")
 
-    async def _answer_repeats(self) -> None:
-        """Answer from the results, because the stream omits repeats of long-finished orders."""
-        repeats, self._repeats = self._repeats, []
-        async with self._repeating:
-            if any(self._is_waiting(entry) for entry, _ in repeats):
+    async def _answer_duplicates(self) -> None:
+        """Answer duplicates from their results: the stream omits those of long-finished orders."""
+        duplicates = self._duplicates
+        self._duplicates = []
+        async with self._duplicates_lock:
+            if any(self._is_waiting(entry) for entry, _ in duplicates):
                 await self._executions.read(self._shard)
-            for entry, result in repeats:
+            for entry, result in duplicates:
                 if self._is_waiting(entry):
                     await self._executions.take_repeat(self._shard, result)
 
     def _is_waiting(self, entry: Entry) -> bool:
-        key = entry[1].cl_ord_id
-        return self._waiting.get(key) is entry[0] and not self._executions.parts.has(
-            key, self._shard
-        )
+        """Whether a command still awaits this shard's answer."""
+        request, command = entry
+        cl_ord_id = command.cl_ord_id
+        if self._waiting.get(cl_ord_id) is not request:
+            return False
+        return not self._executions.parts.has(cl_ord_id, self._shard)
 
     def _fail(self, entry: Entry, text: str, reason: int = 0) -> None:
-        key, executions = entry[1].cl_ord_id, self._executions
-        whole = self._is_waiting(entry) and executions.conclude(
-            key, self._shard, Part(problem=text)
-        )
-        if whole and executions.answer(key, whole.problem):
-            self._refuse(entry[0], RefusalError(whole.problem, reason))
-        self._executions.answered.set()
+        """Record that a command failed here. Reject its request once all its shards are done."""
+        request, command = entry
+        cl_ord_id = command.cl_ord_id
+        executions = self._executions
+        if self._is_waiting(entry):
+            outcome = executions.conclude(cl_ord_id, self._shard, Part(problem=text))
+            if outcome is not None:
+                must_answer = executions.answer(cl_ord_id, outcome.problem)
+                if must_answer:
+                    self._refuse(request, RefusalError(outcome.problem, reason))
+        executions.answered.set()
 
-    def _drop_stale(self) -> None:
+    def _reject_stale(self) -> None:
         """Reject requests that have waited too long. The cancel of one order is never stale."""
-        limit, arrived, unsent = time.time() - self._age_max_s, self._unanswered, self._unsent
-        if unsent and (self._has_waited or arrived.get(unsent[0].tag[0].raw, 0) < limit):
-            self._has_waited = False
-            text = f"not entered: the request did not reach the exchange in {self._age_max_s:g} s"
-            for entry in [post.tag for post in unsent]:
-                if entry[0][35] != "F" and arrived.get(entry[0].raw, 0) < limit:
-                    self._fail(entry, text, STALE)
-            self._drop_answered()
+        cutoff_s = time.time() - self._age_max_s
+        arrival_times = self._unanswered
+        unsent = self._unsent
+        if not unsent:
+            return
+        if not self._must_check_all_ages:
+            oldest_request, _ = unsent[0].tag
+            if arrival_times.get(oldest_request.raw, 0) >= cutoff_s:
+                return
+        self._must_check_all_ages = False
+        text = f"not entered: the request did not reach the exchange in {self._age_max_s:g} s"
+        for entry in [post.tag for post in unsent]:
+            request, _ = entry
+            if request[35] != "F" and arrival_times.get(request.raw, 0) < cutoff_s:
+                self._fail(entry, text, STALE)
+        self._drop_answered()
 
     def _drop_answered(self) -> None:
         self._machine.drop(lambda entry: not self._is_waiting(entry))
+
+    def _unsent_cl_ord_ids(self) -> set[str]:
+        entries = (post.tag for post in self._unsent)
+        return {command.cl_ord_id for _, command in entries}

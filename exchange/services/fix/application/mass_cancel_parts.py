@@ -11,7 +11,7 @@ from exchange.services.runtime import Shard
 
 
 class Part(NamedTuple):
-    """The result of one shard, or of all together."""
+    """The result of a FIX mass cancel on one shard, or the total over all shards."""
 
     canceled: int = 0
     is_repeat: bool = False
@@ -19,34 +19,43 @@ class Part(NamedTuple):
 
 
 class MassCancelParts:
-    """They are committed with the positions that they were read at, so a restart loses none."""
+    """Collects each shard's result of a FIX session's mass cancels, until all have answered.
+
+    The results are committed with the stream positions that they were read at, so a restart loses
+    none. A `key` is the mass cancel's client order id.
+    """
 
     def __init__(self, journal: StoredJournal) -> None:
         self._notes = journal.notes("mass_cancels")
 
     def has(self, key: str, shard: Shard) -> bool:
         """Whether a shard has answered."""
-        return bool(self._notes) and shard.name in self._notes.get(_number(key), ())
+        return bool(self._notes) and shard.name in self._notes.get(_note_key(key), ())
 
     def add(self, key: str, shard: Shard, part: Part, expected: int) -> Part | None:
-        """Note a shard's first answer. Returns the whole once `expected` shards have answered."""
-        known = {shard.name: part} | self._notes.get(_number(key), {})
-        self._notes.put(_number(key), known)
-        if len(known) < expected:
+        """Note a shard's first answer. Returns the total once `expected` shards have answered."""
+        # The right operand wins, so a shard's stored answer is not replaced by a later one.
+        answers = {shard.name: part} | self._notes.get(_note_key(key), {})
+        self._notes.put(_note_key(key), answers)
+        if len(answers) < expected:
             return None
-        parts = {name: Part(*fields) for name, fields in sorted(known.items())}
-        canceled = sum(one.canceled for one in parts.values())
+        parts = {name: Part(*fields) for name, fields in sorted(answers.items())}
+        canceled = sum(result.canceled for result in parts.values())
         problems = [
-            f"not confirmed by {name}: {p.problem}" for name, p in parts.items() if p.problem
+            f"not confirmed by {name}: {result.problem}"
+            for name, result in parts.items()
+            if result.problem
         ]
         if problems:
             problems.append(f"{canceled} orders were canceled on the other shards")
-        return Part(canceled, all(one.is_repeat for one in parts.values()), "; ".join(problems))
+        is_repeat = all(result.is_repeat for result in parts.values())
+        return Part(canceled, is_repeat, "; ".join(problems))
 
     def drop(self, key: str) -> None:
         """Forget a request that has been answered."""
-        self._notes.put(_number(key), None)
+        self._notes.put(_note_key(key), None)
 
 
-def _number(key: str) -> int:
-    return xxhash.xxh3_64_intdigest(key.encode()) >> 1
+def _note_key(cl_ord_id: str) -> int:
+    """Hash a client order id to the 63 bits that the key of a stored note may have."""
+    return xxhash.xxh3_64_intdigest(cl_ord_id.encode()) >> 1

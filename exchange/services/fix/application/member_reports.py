@@ -1,4 +1,4 @@
-"""Read each member's reports once, and hand each to the sessions that it may concern.
+"""Read each member's execution stream once, and fan its reports out to the FIX sessions.
 
 A feed is one execution stream of a member and shard. A session that keeps up takes its rows within
 the feed's own step, and its position moves with the feed's, so a session without reports costs
@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from contextlib import aclosing
-from typing import Any, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol, TypeVar
 from weakref import WeakValueDictionary
 
 from exchange.api.v1 import common_pb2 as api
@@ -28,32 +28,36 @@ RETRY_S = 0.5
 BACKLOG_MAX = 4096
 """Reports that wait for one session. A single page may exceed it."""
 
-_OF_ENTERING_SESSION = frozenset({api.EXEC_TYPE_NEW, api.EXEC_TYPE_TRADE})
-_AMENDING = frozenset({api.EXEC_TYPE_TRADE_CANCEL, api.EXEC_TYPE_TRADE_CORRECT})
+_FOR_OWNER_ONLY = frozenset({api.EXEC_TYPE_NEW, api.EXEC_TYPE_TRADE})
+"""These concern no order-entry session but the one that entered the order."""
+_TRADE_AMENDMENTS = frozenset({api.EXEC_TYPE_TRADE_CANCEL, api.EXEC_TYPE_TRADE_CORRECT})
 
 Key = TypeVar("Key", int, str)
 
 
 class Reader(Protocol):
-    """The reports of one session. It checks for itself whether a row concerns it."""
+    """A FIX session as a shared report feed sees it: the receiver of execution reports.
+
+    It checks for itself whether a report concerns it.
+    """
 
     peer: Peer
 
     def take_now(self, shard: Shard, stretch: Stretch) -> bool:
-        """Report a stretch, unless that needs waiting."""
+        """Report a stretch at once, or return False if that needs waiting."""
 
 
 class Index(dict[Key, list[Reader]]):
-    """Sessions by a key, which is nearly always that of only one."""
+    """FIX sessions by order session id or client order id. A key nearly always has only one."""
 
     def add(self, key: Key, reader: Reader) -> None:
-        """Add an entry, unless it exists."""
+        """Add a session under a key, unless it is there."""
         readers = self.setdefault(key, [])
         if reader not in readers:
             readers.append(reader)
 
     def remove(self, key: Key, reader: Reader) -> None:
-        """Remove an entry that exists."""
+        """Remove a session from a key, which must have it."""
         readers = self[key]
         readers.remove(reader)
         if not readers:
@@ -61,46 +65,62 @@ class Index(dict[Key, list[Reader]]):
 
 
 class Member:
-    """What the sessions of a member share. Logins that are limited to an account have their own.
+    """The execution report feeds that a member's FIX sessions share, and their routing indexes.
+
+    Logins that are limited to an account have their own.
 
     Attributes:
         owners: the sessions by the ids of their order sessions at the exchange.
         askers: the sessions by the client order ids of their unanswered requests.
         copied: the member's name if these are sessions of staff.
-        account: the one that the logins are limited to.
+        account: the account that the logins are limited to, if any.
     """
 
     def __init__(self, ctx: Context[Any], copied: str, account: str = "") -> None:
-        self.ctx, self.copied, self.account = ctx, copied, account
+        self.ctx = ctx
+        self.copied = copied
+        self.account = account
         self.owners: Index[int] = Index()
         self.askers: Index[str] = Index()
         self._feeds: dict[tuple[Shard, str], Feed] = {}
 
     def join(self, shard: Shard, reader: Reader, source_prefix: str) -> Follower:
-        """Follow a shard. With a prefix, reports about orders of other sources may be left out."""
+        """Subscribe a session to a shard's feed, which is started if there is none.
+
+        With a prefix, reports about orders of other sources may be left out.
+        """
         feed = self._feeds.get((shard, source_prefix))
         if feed is None or feed.has_ended:
             client = reader.peer.shared(shard)
-            feed = self._feeds[shard, source_prefix] = Feed(self, shard, client, source_prefix)
+            feed = Feed(self, shard, client, source_prefix)
+            self._feeds[shard, source_prefix] = feed
         return feed.add(reader)
 
 
+class _Audience(NamedTuple):
+    """What decides which execution reports a FIX login may see."""
+
+    member: str
+    account: str
+    copied_member: str
+
+
 class MemberReports:
-    """The members that have a session."""
+    """The FIX gateway's registry of shared report feeds, for the members that have a session."""
 
     def __init__(self, ctx: Context[Any]) -> None:
         self._ctx = ctx
-        self._members: WeakValueDictionary[tuple[str, str, str], Member] = WeakValueDictionary()
+        self._members: WeakValueDictionary[_Audience, Member] = WeakValueDictionary()
 
     def of(self, login: Login) -> Member:
-        """What is shared by all who may see the same reports as a login."""
-        key = login.principal.member, login.principal.account, login.copied_member
-        new = Member(self._ctx, login.copied_member, login.principal.account)
-        return self._members.setdefault(key, new)
+        """The feeds that a login shares with all others that may see the same reports."""
+        audience = _Audience(login.principal.member, login.principal.account, login.copied_member)
+        new_feeds = Member(self._ctx, audience.copied_member, audience.account)
+        return self._members.setdefault(audience, new_feeds)
 
 
 class Follower:
-    """One session at one feed.
+    """One FIX session's subscription to a shared report feed, with its backlog.
 
     Attributes:
         backlog: what the session has yet to take. It starts after the feed's position at joining.
@@ -108,17 +128,18 @@ class Follower:
     """
 
     def __init__(self, feed: Feed, reader: Reader) -> None:
-        self.feed, self.reader = feed, reader
+        self.feed = feed
+        self.reader = reader
         self.backlog: deque[Stretch] = deque()
         self.is_dropped = False
         self._journal = reader.peer.journal
-        self._weight = 0
-        self._is_in_step = False
+        self._backlog_size = 0
+        self._is_caught_up = False
         self._wake = asyncio.Event()
 
     def put(self, stretch: Stretch) -> None:
         """Hand over reports, before the feed's position moves past them."""
-        if self._is_in_step:
+        if self._is_caught_up:
             try:
                 if self.reader.take_now(self.feed.shard, stretch):
                     return
@@ -127,23 +148,23 @@ class Follower:
                 self.drop()
                 return
             self._fall_behind()
-        if self._weight >= BACKLOG_MAX:
+        if self._backlog_size >= BACKLOG_MAX:
             self.drop()
         else:
             self.backlog.append(stretch)
-            self._weight += len(stretch.rows) or 1
+            self._backlog_size += len(stretch.rows) or 1
 
     async def next(self) -> Stretch | None:
         """The next stretch of the backlog, after all earlier ones were taken; None if dropped."""
         while not (self.backlog or self.is_dropped):
-            self._is_in_step = True
+            self._is_caught_up = True
             self._journal.follow(self.feed.shard.number, self.feed)
             self._wake.clear()
             await self._wake.wait()
         if self.is_dropped:
             return None
         stretch = self.backlog.popleft()
-        self._weight -= len(stretch.rows) or 1
+        self._backlog_size -= len(stretch.rows) or 1
         return stretch
 
     def drop(self) -> None:
@@ -155,16 +176,17 @@ class Follower:
             self.feed.remove(self)
 
     def _fall_behind(self) -> None:
-        self._is_in_step = False
+        self._is_caught_up = False
         self._journal.follow(self.feed.shard.number, None)
         self._wake.set()
 
 
 class Feed:
-    """One stream, with the rights of the session that started it. It ends with its last follower.
+    """One execution stream of a member and shard, whose reports go to several FIX sessions.
 
-    If the exchange refuses it, for example after a revocation or a restore, it drops all followers.
-    Each then gets its own answer with its own rights.
+    It has the rights of the session that started it, and ends with its last subscription. If the
+    exchange refuses it, for example after a revocation or a restore, it drops all subscriptions.
+    Each session then gets its own answer with its own rights.
 
     Attributes:
         seq: every report up to this event has been handed over.
@@ -173,27 +195,32 @@ class Feed:
     """
 
     def __init__(self, member: Member, shard: Shard, client: AsyncClient, prefix: str) -> None:
-        self.shard, self.seq, self.has_ended = shard, 0, False
+        self.shard = shard
+        self.seq = 0
+        self.has_ended = False
         self.started = asyncio.Event()
-        self._member, self._client, self._prefix = member, client, prefix
-        self._followers: dict[Reader, Follower] = {}
-        self._copies: list[Reader] = []
+        self._member = member
+        self._client = client
+        self._source_prefix = prefix
+        self._subscriptions: dict[Reader, Follower] = {}
+        self._drop_copies: list[Reader] = []
         self.epoch = -1
         self._task = member.ctx.spawn(self._run())
 
     def add(self, reader: Reader) -> Follower:
         """Collect a session's reports from now on."""
-        follower = self._followers[reader] = Follower(self, reader)
+        subscription = Follower(self, reader)
+        self._subscriptions[reader] = subscription
         if reader.peer.login.drop_copy:
-            self._copies.append(reader)
-        return follower
+            self._drop_copies.append(reader)
+        return subscription
 
     def remove(self, follower: Follower) -> None:
-        """Used by the follower's `drop`."""
-        del self._followers[follower.reader]
+        """Remove a subscription that has been dropped, and end the feed if it was the last."""
+        del self._subscriptions[follower.reader]
         if follower.reader.peer.login.drop_copy:
-            self._copies.remove(follower.reader)
-        if not self._followers:
+            self._drop_copies.remove(follower.reader)
+        if not self._subscriptions:
             self.has_ended = True
             self.started.set()
             cancel_until_done(self._task)
@@ -208,52 +235,63 @@ class Feed:
         except ClientError as error:
             self._member.ctx.log.info("a shared stream of reports has ended: %s", error)
         finally:
-            for follower in list(self._followers.values()):
-                follower.drop()
+            for subscription in list(self._subscriptions.values()):
+                subscription.drop()
 
     async def _read(self) -> None:
-        shard, ctx = self.shard, self._member.ctx
-        start = self.seq + 1 if self.started.is_set() else 0
-        client, member, prefix = self._client, self._member.copied, self._prefix
+        shard = self.shard
+        ctx = self._member.ctx
+        client = self._client
+        member = self._member.copied
+        prefix = self._source_prefix
+        start_seq = self.seq + 1 if self.started.is_set() else 0  # 0 starts at the present.
         pages = (
-            client.execution_pages(start, member=member, shared=True, source_prefix=prefix)
+            client.execution_pages(start_seq, member=member, shared=True, source_prefix=prefix)
             if self._member.account
-            else report_pages(client, start, member=member, source_prefix=prefix)
+            else report_pages(client, start_seq, member=member, source_prefix=prefix)
         )
         async with aclosing(pages):
             async for page in pages:
-                if self.epoch != page.header.epoch:  # a fork starts with a new leader
+                if self.epoch != page.header.epoch:  # A fork starts with a new primary.
                     await shard.sync()
                     self.epoch = page.header.epoch
                 for stretch in stretches(shard, page):
                     routed = self._route(stretch.rows)
                     symbols = {row.symbol for rows in routed.values() for row in rows}
-                    if not all(map(ctx.directory.instrument_by_symbol, filter(None, symbols))):
+                    instruments = map(ctx.directory.instrument_by_symbol, filter(None, symbols))
+                    if not all(instruments):
                         await ctx.sync()
-                        routed = self._route(stretch.rows)
+                        routed = self._route(stretch.rows)  # Sessions may have joined meanwhile.
                     self._hand_over(stretch, routed)
                 self.started.set()
 
     def _route(self, rows: list[Row]) -> dict[Reader, list[Row]]:
-        owners, askers = self._member.owners, self._member.askers
+        """Sort reports by the sessions that they may concern. Drop copies get all of them."""
+        owners = self._member.owners
+        askers = self._member.askers
         routed: dict[Reader, list[Row]] = {}
         for row in rows:
             if isinstance(row, MassCancelReport):
                 readers = askers.get(row.cl_ord_id, [])
             elif row.source in FORCED_SOURCES:
-                readers = list(self._followers)
-            elif (kind := row.exec_type) in _OF_ENTERING_SESSION and not row.poss_dup:
+                readers = list(self._subscriptions)
+            elif (exec_type := row.exec_type) in _FOR_OWNER_ONLY and not row.poss_dup:
                 readers = owners.get(row.session_id, [])
-            elif kind in _AMENDING or row.cancel_reason == api.CANCEL_REASON_REPLACED_TO_CUM_QTY:
-                readers = list(self._followers)  # it changes the status that any of them reports
+            elif (
+                exec_type in _TRADE_AMENDMENTS
+                or row.cancel_reason == api.CANCEL_REASON_REPLACED_TO_CUM_QTY
+            ):
+                # This adjusts the order's status, which any of the sessions may be asked for.
+                readers = list(self._subscriptions)
             else:
                 readers = owners.get(row.session_id, [])
-                if (asking := askers.get(row.cl_ord_id)) and asking != readers:
-                    readers = list(dict.fromkeys(readers + asking))
+                requesters = askers.get(row.cl_ord_id)
+                if requesters and requesters != readers:
+                    readers = list(dict.fromkeys(readers + requesters))
             for reader in readers:
                 routed.setdefault(reader, []).append(row)
         if rows:
-            for reader in self._copies:
+            for reader in self._drop_copies:
                 routed[reader] = rows
         return routed
 
@@ -261,8 +299,10 @@ class Feed:
         _, seq, epoch, arrival_ns = stretch
         forks = self.shard.forks
         if forks and any(self.seq < fork.first_seq <= seq for fork in forks):
-            routed = {reader: routed.get(reader, []) for reader in self._followers}
+            # Every session must announce a fork, even one without reports in this stretch.
+            routed = {reader: routed.get(reader, []) for reader in self._subscriptions}
         for reader, rows in routed.items():
-            if follower := self._followers.get(reader):
-                follower.put(Stretch(rows, seq, epoch, arrival_ns))
+            subscription = self._subscriptions.get(reader)
+            if subscription:
+                subscription.put(Stretch(rows, seq, epoch, arrival_ns))
         self.seq = seq

@@ -1,4 +1,4 @@
-"""How a session's commands name themselves and their orders (R10.3, R10.4).
+"""The client order id scope, source and parties on a FIX session's commands (R10.3, R10.4).
 
 The engine recognises a retry by its scope and content. So a connection has one form of commands,
 and a session keeps its last form while requests of an earlier connection are unanswered.
@@ -25,11 +25,21 @@ from exchange.services.fix.application.values import SIDES
 from exchange.services.runtime import Shard
 
 SOURCE_MAX = 32
-_FORM, _HAS_CHANGED = range(2)
+# Keys of the session's stored notes.
+_FORM = 0
+_HAS_CHANGED = 1
 
 
 class Form(NamedTuple):
-    """The default is all that rules versions 8 and 9 take."""
+    """Which optional identifying fields a FIX session puts on its commands.
+
+    The default, with none of them, is the only form that rules versions 8 and 9 take.
+
+    Attributes:
+        has_identity: orders carry their source; cancels and replaces describe their order.
+        has_own_ids: client order ids are unique per session, not per member.
+        has_parties: orders carry their parties and echoed tags.
+    """
 
     has_identity: bool = False
     has_own_ids: bool = False
@@ -42,41 +52,58 @@ def stated_order_id(message: Message) -> int:
 
 
 class Naming:
-    """See the module docstring.
+    """How a FIX session identifies its orders to the engine: ClOrdID scope, source and parties.
 
     Attributes:
-        scope: of the session's client order ids; 0 = the member's or the account's.
+        form: the identifying fields that this connection's commands carry.
+        scope: the scope of the session's client order ids; 0 is the member's or the account's.
         has_changed: some of the session's orders may have been entered in another form.
     """
 
     def __init__(self, peer: Peer) -> None:
-        self._peer, self._notes = peer, peer.journal.notes("naming")
-        self._name = name = SOURCE_PREFIX + peer.session.identity.remote
-        if len(name) > SOURCE_MAX:
-            name = f"{name[: SOURCE_MAX - 9]}~{session_scope(name):08x}"
-        self._source = name
+        self._peer = peer
+        self._notes = peer.journal.notes("naming")
+        self._full_source = SOURCE_PREFIX + peer.session.identity.remote
+        self._source = self._full_source
+        if len(self._source) > SOURCE_MAX:
+            suffix = f"~{session_scope(self._full_source):08x}"
+            self._source = self._full_source[: SOURCE_MAX - 9] + suffix
         config = peer.config
-        self._kept = kept_tags(config.echo_tags, routing=config.routing_ids, is_fix42=peer.is_fix42)
-        self.form, self.scope, self.has_changed = Form(), 0, False
+        self._kept_tags = kept_tags(
+            config.echo_tags, routing=config.routing_ids, is_fix42=peer.is_fix42
+        )
+        self.form = Form()
+        self.scope = 0
+        self.has_changed = False
 
     async def choose(self, *, has_pending: bool) -> None:
-        """Settle the connection's form, before its first command."""
-        ctx, notes = self._peer.ctx, self._notes
-        answers = [await shard.if_up(shard.client.rules_version()) for shard in ctx.shards]
-        self.form = last = Form(*notes.get(_FORM, ()))
-        versions = [version for version in answers if version]
-        if min(versions, default=RULES_10) < RULES_10:
+        """Choose the connection's form, before its first command.
+
+        `has_pending` says that requests of an earlier connection are unanswered.
+        """
+        ctx = self._peer.ctx
+        notes = self._notes
+        rules_versions = []  # of the shards that are up
+        for shard in ctx.shards:
+            version = await shard.if_up(shard.client.rules_version())
+            if version:
+                rules_versions.append(version)
+        last_form = Form(*notes.get(_FORM, ()))
+        self.form = last_form
+        if min(rules_versions, default=RULES_10) < RULES_10:
             self.form = Form()
-        elif versions and not has_pending:
-            has_own_ids, has_parties = ctx.config.id_scope == "session", ctx.config.keep_parties
+        elif rules_versions and not has_pending:
+            has_own_ids = ctx.config.id_scope == "session"
+            has_parties = ctx.config.keep_parties
             has_source = bool(default_of(ctx.home.directory.edition, "fix_order_source"))
-            self.form = Form(has_source or has_own_ids or has_parties, has_own_ids, has_parties)
-        if self.form != last:
+            has_identity = has_source or has_own_ids or has_parties
+            self.form = Form(has_identity, has_own_ids, has_parties)
+        if self.form != last_form:
             notes.put(_FORM, list(self.form))
             if self._peer.journal.notes("order_sessions"):
                 notes.put(_HAS_CHANGED, 1)
         self.has_changed = _HAS_CHANGED in notes
-        self.scope = session_scope(self._name) if self.form.has_own_ids else 0
+        self.scope = session_scope(self._full_source) if self.form.has_own_ids else 0
 
     async def register(self, shard: Shard) -> None:
         """Let GetOrder find the session's orders by member and retired id. Raises ClientError."""
@@ -87,24 +114,28 @@ class Naming:
                 await shard.client.put_record(SESSION_SCOPES, key, b"{}")
 
     def complete(self, command: AnyCommand, message: Message) -> None:
-        """Add the scope, and what identifies or describes the order. Raises RefusalError."""
+        """Add the id scope and the order's identifying fields to a command. Raises RefusalError."""
         if not self.form.has_identity:
             return
         command.id_scope = self.scope
         if isinstance(command, (PlainOrder, pb.NewOrder)):
             command.source = self._source
             must_fit = self._peer.ctx.config.reject_long_parties
-            if self.form.has_parties and (tags := tags_of(message, self._kept, must_fit=must_fit)):
-                command.tags = tags
+            if self.form.has_parties:
+                tags = tags_of(message, self._kept_tags, must_fit=must_fit)
+                if tags:
+                    command.tags = tags
         elif not isinstance(command, pb.MassCancel):
             command.order_id = stated_order_id(message)
-            command.account, command.symbol = self._account(message), self.symbol(message)
-            if side := SIDES.get(message.get(54, "")):
+            command.account = self._independent_account(message)
+            command.symbol = self.symbol(message)
+            side = SIDES.get(message.get(54, ""))
+            if side:
                 command.side = side
 
     def lookup(self, cl_ord_id: str, order_id: int, message: Message) -> pb.GetOrderRequest:
         """The query for the order that a request means."""
-        account = self._account(message) if self.form.has_identity else ""
+        account = self._independent_account(message) if self.form.has_identity else ""
         return pb.GetOrderRequest(
             cl_ord_id=cl_ord_id, order_id=order_id, id_scope=self.scope, account=account
         )
@@ -116,7 +147,7 @@ class Naming:
         return SOURCE_PREFIX if has_source and not self._peer.login.drop_copy else ""
 
     def has_scope(self, scope: int) -> bool:
-        """Whether ids of a scope can be this session's."""
+        """Whether client order ids of a scope can be this session's."""
         return scope == self.scope if self.scope else not is_session_scope(scope)
 
     def is_for(self, request: Message, row: AnyReport | pb.MassCancelReport) -> bool:
@@ -127,9 +158,13 @@ class Naming:
             return False
         return row.account == (request.get(1) or self._peer.first_account())
 
-    def _account(self, message: Message) -> str:
-        """Account (1) limits a request to that account's orders only if it is independent."""
-        if not (name := message.get(1, "")):
+    def _independent_account(self, message: Message) -> str:
+        """Account (1) if that account is independent, or else "".
+
+        Only an independent account limits a request to its own orders.
+        """
+        name = message.get(1, "")
+        if not name:
             return ""
         directory = self._peer.ctx.directory
         member = directory.member_by_name(self._peer.login.principal.member)
@@ -137,16 +172,19 @@ class Naming:
         return name if account and account.independent else ""
 
     def symbol(self, message: Mapping[int, str]) -> str:
-        """Symbol (55), under the instrument's present name."""
-        symbol, ctx = message.get(55, ""), self._peer.ctx
+        """Symbol (55), under the instrument's present name if it has been renamed."""
+        symbol = message.get(55, "")
+        ctx = self._peer.ctx
         if symbol in {"", "[N/A]"}:
             return ""
-        listed = ctx.directory.instrument_by_symbol(symbol)
-        if listed is None or listed.status == InstrumentStatus.MOVED:
-            for directory in (shard.directory for shard in ctx.shards):
-                present = directory.symbol(directory.versions.former_holder(symbol))
-                if present not in {"", symbol}:
-                    return present
+        instrument = ctx.directory.instrument_by_symbol(symbol)
+        if instrument is None or instrument.status == InstrumentStatus.MOVED:
+            for shard in ctx.shards:
+                directory = shard.directory
+                instrument_id = directory.versions.former_holder(symbol)
+                present_symbol = directory.symbol(instrument_id)
+                if present_symbol not in {"", symbol}:
+                    return present_symbol
         return symbol
 
 

@@ -1,8 +1,12 @@
-"""Carry order requests to the exchange once, across failovers and restarts of the gateway.
+"""FIX order entry: each request reaches the exchange once, across failovers and gateway restarts.
 
 A request is stored before it is sent and stays stored until it is answered. After any break the
 execution stream is first read up to the present. What is then still unanswered never reached the
 market: it is sent again, or rejected if it has become stale.
+
+The MsgTypes are NewOrderSingle (D), OrderCancelRequest (F), OrderCancelReplaceRequest (G),
+OrderMassCancelRequest (q), MassQuote (i) and QuoteCancel (Z). A request has its own id in
+ClOrdID (11). A cancel or replace names its order in OrigClOrdID (41) or OrderID (37).
 """
 
 from __future__ import annotations
@@ -39,11 +43,21 @@ from exchange.services.fix.field_tables import PLAIN_ORDER, SESSION_TAG
 from exchange.services.runtime import Permission, Shard
 
 IN_FLIGHT_MAX = 2048
+"""Commands of one session that may await their answers at once. Long requests get fewer."""
 BATCH_MAX = 512
+"""When this many commands are queued for a shard, `handle` yields so that they can be sent."""
 
 
 class OrderEntry(Desk):
-    """See the module docstring."""
+    """Handles a FIX session's new orders, cancels, replaces, mass cancels and quotes.
+
+    It translates each request to commands and queues those for their shards. `enter` is the fast
+    path, which never waits; `handle` takes every request that `enter` cannot.
+
+    Attributes:
+        executions: matches the execution stream to the requests, and sends the reports.
+        naming: the session's scheme of client order ids.
+    """
 
     permissions = dict.fromkeys("DFGqiZ", Permission.ORDER_SESSION)
 
@@ -54,65 +68,91 @@ class OrderEntry(Desk):
         self._waiting = self.executions.waiting
         self._unanswered = peer.journal.unanswered
         self._recovered = [parse(raw) for raw in self._unanswered]
-        self._changing_terms = ""  # the newest replace that changes more than size and price
-        self._lanes = {
+        # The ClOrdID of the newest replace that changes more than quantity and price.
+        self._terms_replace_id = ""
+        self._senders = {
             shard: Lane(peer, shard, self.executions, self.refuse, self._queue)
             for shard in peer.ctx.shards
         }
 
     async def start(self) -> list[Message]:
         """Start reporting. Returns the requests of earlier connections that are still to do."""
-        recovered, self._recovered = self._recovered, []
-        peer, executions = self.peer, self.executions
+        peer = self.peer
+        executions = self.executions
+        recovered = self._recovered
+        self._recovered = []
         await self.naming.choose(has_pending=bool(recovered))
-        self._expect(recovered)
-        for shard in self._lanes:  # an order's arrival on one waits for the others to be read
+        self._expect_answers(recovered)
+        # All shards are followed before any is caught up, because the report of an order that has
+        # moved to one shard waits until the others have been read.
+        for shard in self._senders:
             peer.spawn(executions.follow(shard))
-        present = peer.login.event_seqs
-        behind = [s for s in self._lanes if peer.journal.position(s.number) != present[s.number]]
-        unread = {*await executions.catch_up(behind), *(s for s in self._lanes if s.is_down)}
-        held = {
-            self._waiting[key].raw: self._waiting[key]
-            for key, shards in executions.targets.items()
-            if unread.intersection(shards)
+        newest_seqs = peer.login.event_seqs
+        shards_behind = [
+            shard
+            for shard in self._senders
+            if peer.journal.position(shard.number) != newest_seqs[shard.number]
+        ]
+        unread_shards = set(await executions.catch_up(shards_behind))
+        unread_shards.update(shard for shard in self._senders if shard.is_down)
+        # A request may have reached a shard that could not be read, so it is not sent again yet.
+        frames_in_doubt = {
+            self._waiting[cl_ord_id].raw
+            for cl_ord_id, shards in executions.targets.items()
+            if unread_shards.intersection(shards)
         }
         executions.expect_nothing()
-        if late := [message for message in recovered if message.raw in held]:
-            self._expect(late)
-            peer.spawn(self._resume(late, unread))
-        for lane in self._lanes.values():
-            peer.spawn(lane.run())
-        return [m for m in recovered if m.raw in self._unanswered and m.raw not in held]
+        in_doubt = [message for message in recovered if message.raw in frames_in_doubt]
+        if in_doubt:
+            self._expect_answers(in_doubt)
+            peer.spawn(self._resume(in_doubt, unread_shards))
+        for sender in self._senders.values():
+            peer.spawn(sender.run())
+        return [
+            message
+            for message in recovered
+            if message.raw in self._unanswered and message.raw not in frames_in_doubt
+        ]
 
     def enter(self, message: Message) -> bool:
-        """As `handle` for an order, cancel or replace, but False if that might have to wait."""
-        ctx, key, waiting = self.peer.ctx, message[11], self._waiting
-        if key in waiting or len(waiting) >= _in_flight_max(message):
+        """Queue an order, cancel or replace for the exchange at once. Raises RefusalError.
+
+        Returns False if that might need waiting. The request must then go through `handle`.
+        """
+        ctx = self.peer.ctx
+        cl_ord_id = message[11]
+        waiting = self._waiting
+        if cl_ord_id in waiting or len(waiting) >= _in_flight_max(message):
             return False
         if message[35] != "D":
-            return self._change(message)
+            return self._enter_change(message)
         if PLAIN_ORDER.issuperset(message.tags):
             instrument = ctx.directory.instrument_by_symbol(message.get(55, ""))
         else:
             self.peer.policy.check(message)
-            instrument = self._identify(message, must_be_sure=True)
-        if instrument is None or (self.naming.has_changed and _is_repeat(message)):
+            instrument = self._resolve_instrument_now(message, must_be_sure=True)
+        if instrument is None:
+            return False
+        if self.naming.has_changed and _is_marked_resent(message):
             return False
         command = trading_sessions.new_order(self.peer, message, instrument)
         self.naming.complete(command, message)
-        symbol = self._own_symbol(command) if ctx.is_sharded else ""
-        self.executions.wait_for(key, message)
+        symbol = self._checked_symbol(command) if ctx.is_sharded else ""
+        self.executions.wait_for(cl_ord_id, message)
         self._queue((message, command), symbol)
         return True
 
-    def _change(self, message: Message) -> bool:
-        """Queue a cancel or ordinary replace that agrees with a cached order."""
-        name, is_sharded = message.get(41, ""), self.peer.ctx.is_sharded
-        order = self.executions.live.get(name)
+    def _enter_change(self, message: Message) -> bool:
+        """Queue a cancel or ordinary replace if it agrees with a cached order, or return False."""
+        orig_cl_ord_id = message.get(41, "")
+        is_sharded = self.peer.ctx.is_sharded
+        order = self.executions.live.get(orig_cl_ord_id)
+        if order is None or orig_cl_ord_id in self._waiting:
+            return False
+        # On a sharded venue, a request without a symbol may mean an order on another shard.
+        default_symbol = "" if is_sharded else order.symbol
         if (
-            order is None
-            or name in self._waiting
-            or message.get(55, "" if is_sharded else order.symbol) != order.symbol
+            message.get(55, default_symbol) != order.symbol
             or not BLOCK_TAGS.isdisjoint(message.tags)
             or stated_order_id(message) not in {0, order.first_order_id, order.order_id}
         ):
@@ -120,11 +160,13 @@ class OrderEntry(Desk):
         command: AnyCommand | None
         if message[35] == "F":
             command = commands.cancel(message)
-        elif self._changing_terms in self._waiting:  # it may name this order by another id
+        elif self._terms_replace_id in self._waiting:
+            # That replace may name this order by another id, and so make the cache out of date.
             return False
         else:
             self.peer.policy.check(message)
-            if (command := self._plain_replace(message, order)) is None:
+            command = self._plain_replace(message, order)
+            if command is None:
                 return False
         self.naming.complete(command, message)
         symbol = self.naming.symbol({55: order.symbol}) if is_sharded else ""
@@ -133,60 +175,74 @@ class OrderEntry(Desk):
         return True
 
     async def handle(self, message: Message) -> None:
-        """Translate a request and queue it for the exchange."""
-        key, msg_type = message.get(11, ""), message[35]
-        most = _in_flight_max(message)
-        while key in self._waiting or len(self._waiting) >= most:
-            if self.executions.is_stuck(key):
-                text = f"ClOrdID (11) {key} is in use by a request whose shard is unavailable"
+        """Translate a request and queue it for the exchange, waiting for whatever that needs."""
+        cl_ord_id = message.get(11, "")
+        msg_type = message[35]
+        in_flight_max = _in_flight_max(message)
+        while cl_ord_id in self._waiting or len(self._waiting) >= in_flight_max:
+            if self.executions.is_stuck(cl_ord_id):
+                text = f"ClOrdID (11) {cl_ord_id} is in use by a request whose shard is unavailable"
                 raise RefusalError(text, api.REJECT_REASON_DUPLICATE_CL_ORD_ID)
-            if key not in self._waiting and self._answerable() < most:
+            # Commands for a shard that is down do not count toward the limit.
+            if cl_ord_id not in self._waiting and self._answerable_count() < in_flight_max:
                 break
             await self._next_answer()
         if self.peer.ctx.is_sharded and msg_type in {"F", "G"}:
-            await self._after_answer(message.get(41, ""))
+            await self._wait_for_answer_to(message.get(41, ""))
             if msg_type == "G":
-                await self._after_answer(self._changing_terms)
+                await self._wait_for_answer_to(self._terms_replace_id)
+        # A cancel is checked for neither age nor fields: refusing it would leave its order open.
         if msg_type != "F":
             try:
                 check_age(message, self.peer.config)
             except RefusalError:
-                if msg_type in {"D", "G"} and await self._is_resent(message):
+                if msg_type in {"D", "G"} and await self._answer_if_resent(message):
                     return
                 raise
             self.peer.policy.check(message)
         if msg_type in QUOTE_TYPES:
             quotes = QuoteRequest(message)
-            sides = await quotes.commands(self.peer)
-            for side in sides:
-                self.naming.complete(side, message)
+            side_commands = await quotes.commands(self.peer)
+            for side_command in side_commands:
+                self.naming.complete(side_command, message)
             self.executions.expect(message, quotes)
-            for side in sides:
-                self._queue((message, side), side.symbol)
+            for side_command in side_commands:
+                self._queue((message, side_command), side_command.symbol)
             return
-        if self._needs_answer(message) and await self._change_after_answer(message):
+        if self._depends_on_in_flight(message):
+            is_queued = await self._enter_change_after_answer(message)
+            if is_queued:
+                return
+        command = await self._translate(message)
+        if command is None:
             return
-        if (command := await self._command(message)) is not None:
-            self.naming.complete(command, message)
-            symbol = await self._symbol(message, command) if self.peer.ctx.is_sharded else ""
-            self.executions.wait_for(key, message)
-            if self._queue((message, command), symbol) == BATCH_MAX:
-                await asyncio.sleep(0)
+        self.naming.complete(command, message)
+        symbol = ""
+        if self.peer.ctx.is_sharded:
+            symbol = await self._routing_symbol(message, command)
+        self.executions.wait_for(cl_ord_id, message)
+        queued_count = self._queue((message, command), symbol)
+        if queued_count == BATCH_MAX:
+            await asyncio.sleep(0)
 
     def refuse(self, message: Message, error: RefusalError, order: api.Order | None = None) -> None:
-        """Reject a request that has not reached the market."""
+        """Reject a request that has not reached the market. `order` is the one that it names."""
         self.peer.answered(message, str(error))
-        known = live_order(order) if order else self.executions.live.get(message.get(41, ""))
-        order_id, status = (known.identity, ORD_STATUS[known.ord_status]) if known else (0, "8")
+        target = live_order(order) if order else self.executions.live.get(message.get(41, ""))
+        order_id = 0
+        status = "8"  # OrdStatus Rejected
+        if target:
+            order_id = target.identity
+            status = ORD_STATUS[target.ord_status]
         reject(self.peer, message, error.reason, str(error), order_id=order_id, status=status)
 
     async def settle(self) -> None:
         """Wait until all earlier requests have been answered, unless their shard is down."""
-        while self._answerable():
+        while self._answerable_count():
             await self._next_answer()
 
     async def find(self, message: Message, tag: int, scope: int | None = None) -> api.Order:
-        """The order that a request names, after all earlier requests. Raises RefusalError."""
+        """Query the order that a request names, after all earlier requests. Raises RefusalError."""
         cl_ord_id, order_id = commands.target(message, tag)
         await self.settle()
         try:
@@ -200,113 +256,152 @@ class OrderEntry(Desk):
         return order
 
     async def _get_order(self, query: pb.GetOrderRequest, symbol: str) -> api.Order:
-        """Of the orders that share a client order id across shards, `symbol`'s wins."""
+        """Query an order. If shards share its client order id, the shard of `symbol` wins."""
         ctx = self.peer.ctx
         if ctx.is_sharded and symbol and query.cl_ord_id and not ctx.shard_of(symbol).is_down:
             query.symbol = symbol
-            with suppress(NotFoundError, UnavailableError):  # the wider search decides
-                return cast("api.Order", (await self.peer.client.call(query)).order)
+            with suppress(NotFoundError, UnavailableError):  # The search of all shards decides.
+                response = await self.peer.client.call(query)
+                return cast("api.Order", response.order)
             query.symbol = ""
-        return cast("api.Order", (await self.peer.client.call(query)).order)
+        response = await self.peer.client.call(query)
+        return cast("api.Order", response.order)
 
-    async def _forget_namesake(self, message: Message) -> None:
-        """Uncache the order of an OrigClOrdID, if the request may mean one on another shard."""
-        name, live = message.get(41, ""), self.executions.live
-        if (known := live.get(name)) is None:
+    async def _uncache_if_other_order_is_meant(self, message: Message) -> None:
+        """Uncache the order of an OrigClOrdID, if the request means one on another shard."""
+        orig_cl_ord_id = message.get(41, "")
+        live = self.executions.live
+        cached = live.get(orig_cl_ord_id)
+        if cached is None:
             return
-        symbol, ctx = self.naming.symbol(message), self.peer.ctx
+        symbol = self.naming.symbol(message)
+        ctx = self.peer.ctx
         if not (symbol or default_of(ctx.directory.edition, "refuse_reused_ids")):
             return
-        if symbol and ctx.shard_of(symbol) is ctx.shard_of(self.naming.symbol({55: known.symbol})):
-            return
-        with suppress(RefusalError, UnavailableError):  # the cached order is all that is known
-            if live_order(await self.find(message, 41)).identity != known.identity:
-                live.pop(name, None)
+        if symbol:
+            cached_symbol = self.naming.symbol({55: cached.symbol})
+            if ctx.shard_of(symbol) is ctx.shard_of(cached_symbol):
+                return
+        # If the query fails, the cached order is the only one known, so it stays.
+        with suppress(RefusalError, UnavailableError):
+            meant_order = await self.find(message, 41)
+            if live_order(meant_order).identity != cached.identity:
+                live.pop(orig_cl_ord_id, None)
 
-    def _needs_answer(self, message: Message) -> bool:
+    def _depends_on_in_flight(self, message: Message) -> bool:
         """Whether a cancel or replace must be compared with an order that is still in flight.
 
         The earlier request cannot stand in for that order. If it is rejected, its id may name
         another order, and the engine compares only that one's symbol and side.
         """
-        if self.peer.ctx.is_sharded or message[35] not in {"F", "G"}:  # shards: `_after_answer`
+        # On a sharded venue, `handle` has already waited in `_wait_for_answer_to`.
+        if self.peer.ctx.is_sharded or message[35] not in {"F", "G"}:
             return False
         is_in_flight = message.get(41) in self._waiting
         if message[35] == "G":
-            return is_in_flight or self._changing_terms in self._waiting
+            return is_in_flight or self._terms_replace_id in self._waiting
         return is_in_flight and self.naming.form.has_identity and bool(stated_order_id(message))
 
-    async def _change_after_answer(self, message: Message) -> bool:
-        """As `_change`, once the named request is answered. If False, all earlier ones are."""
+    async def _enter_change_after_answer(self, message: Message) -> bool:
+        """Try the fast path for a cancel or replace, once the request that it names is answered.
+
+        If this returns False, all earlier requests have been answered.
+        """
         while message.get(41) in self._waiting:
             await self._next_answer()
-        with suppress(RefusalError):  # `_command` refuses it, with the order's status by then
-            if self._change(message):
+        with suppress(RefusalError):  # `_translate` refuses it, with the order's status by then.
+            if self._enter_change(message):
                 return True
         await self.settle()
         return False
 
-    async def _command(self, message: Message) -> AnyCommand | None:
-        """None if the request has been answered instead."""
+    async def _translate(self, message: Message) -> AnyCommand | None:
+        """The command for a request, or None if the request has been answered instead."""
         msg_type = message[35]
         if msg_type == "D":
-            if self.naming.has_changed and await self._is_resent(message):
+            if self.naming.has_changed and await self._answer_if_resent(message):
                 return None
-            instrument = _use(message, await self.peer.instrument(message))
+            instrument = await self.peer.instrument(message)
+            _use_listed_symbol(message, instrument)
             return trading_sessions.new_order(self.peer, message, instrument)
         has_block = not BLOCK_TAGS.isdisjoint(message.tags)
         if msg_type == "q":
-            if has_block and message[530] == "1":
-                _use(message, await self.peer.instrument(message))
+            if has_block and message[530] == "1":  # It cancels the orders of one security.
+                instrument = await self.peer.instrument(message)
+                _use_listed_symbol(message, instrument)
             return commands.mass_cancel(message)
-        is_known = not has_block or self._identify(message)  # the engine compares symbols
+        # Once the request has a listed symbol, the engine compares that with the order's.
+        is_unresolved = False
+        if has_block:
+            is_unresolved = not self._resolve_instrument_now(message)
         if self.peer.ctx.is_sharded and not stated_order_id(message):
-            await self._forget_namesake(message)
-        if not is_known and await self._names_another_instrument(message):
+            await self._uncache_if_other_order_is_meant(message)
+        if is_unresolved and await self._reject_if_other_instrument(message):
             return None
-        if self.naming.form.has_identity and await self._is_contradictory(message):
+        if self.naming.form.has_identity and await self._reject_if_contradictory(message):
             return None
-        return commands.cancel(message) if msg_type == "F" else await self._replace(message)
+        if msg_type == "F":
+            return commands.cancel(message)
+        return await self._translate_replace(message)
 
-    def _identify(self, message: Message, *, must_be_sure: bool = False) -> Instrument | None:
-        """The instrument that a request names; None if that takes more than a lookup."""
+    def _resolve_instrument_now(
+        self, message: Message, *, must_be_sure: bool = False
+    ) -> Instrument | None:
+        """Find a request's instrument, and put its listed symbol into the request.
+
+        Returns None if that takes more than a lookup in the directory as it is.
+        """
         peer = self.peer
-        if BLOCK_TAGS.isdisjoint(message.tags) or not (block := peer.block(message)):
+        block = () if BLOCK_TAGS.isdisjoint(message.tags) else peer.block(message)
+        if not block:
             return peer.ctx.directory.instrument_by_symbol(message.get(55, ""))
         if must_be_sure and peer.needs_sync(block):
             return None
         try:
-            return _use(message, peer.resolve_now(block))
+            instrument = peer.resolve_now(block)
         except RefusalError:
-            return None  # `handle` tries again with a fresh directory, and answers
+            return None  # `handle` tries again with a fresh directory, and answers.
+        _use_listed_symbol(message, instrument)
+        return instrument
 
-    async def _names_another_instrument(self, message: Message) -> bool:
-        """Reject a cancel or replace whose Instrument block does not describe its order's.
+    async def _reject_if_other_instrument(self, message: Message) -> bool:
+        """Reject a cancel or replace whose Instrument block does not describe its order's listing.
 
-        A block that fits several listings, or none by their present names, may still do that.
+        A block that fits several listings, or none by their present names, may still describe it.
+        Returns whether the request was rejected.
         """
-        peer, order = self.peer, None
-        if not (block := peer.block(message)):
+        peer = self.peer
+        block = peer.block(message)
+        if not block:
             return False
-        if (known := self.executions.live.get(message.get(41, ""))) is None:
-            known = live_order(order := await self.find(message, 41))
-        if not known.order_id:  # it was rejected, which the engine will say
+        queried = None
+        target = self.executions.live.get(message.get(41, ""))
+        if target is None:
+            queried = await self.find(message, 41)
+            target = live_order(queried)
+        if not target.order_id:  # The order was rejected, which the engine will say.
             return False
-        instrument = await peer.instrument({55: self.naming.symbol({55: known.symbol})})
-        block = tuple(  # it may use a former symbol
+        symbol = self.naming.symbol({55: target.symbol})
+        instrument = await peer.instrument({55: symbol})
+        # The request may use a former symbol of the instrument.
+        block = tuple(
             (tag, self.naming.symbol({55: text}) if tag == Tag.Symbol else text)
             for tag, text in block
         )
         is_strict = peer.config.strict_fields and message[35] == "G"
-        if text := peer.listings.mismatch(block, instrument, is_strict=is_strict):
-            self.refuse(message, RefusalError(text, api.REJECT_REASON_ORDER_MISMATCH), order)
+        mismatch = peer.listings.mismatch(block, instrument, is_strict=is_strict)
+        if mismatch:
+            self.refuse(message, RefusalError(mismatch, api.REJECT_REASON_ORDER_MISMATCH), queried)
             return True
-        _use(message, instrument)
+        _use_listed_symbol(message, instrument)
         return False
 
-    async def _is_resent(self, message: Message) -> bool:
-        """Answer a repeat with its order's status, where the engine would not recognise it."""
-        if not _is_repeat(message):
+    async def _answer_if_resent(self, message: Message) -> bool:
+        """Answer a resent request with its order's status, where the engine would not know it.
+
+        Returns whether the request was answered.
+        """
+        if not _is_marked_resent(message):
             return False
         # The engine keeps a retired id as a hash with its scope, so only that scope finds it.
         for scope in dict.fromkeys((self.naming.scope, 0)):
@@ -315,7 +410,8 @@ class OrderEntry(Desk):
             except RefusalError:
                 continue
             except ClientError as error:
-                if error.reason != "AMBIGUOUS_CL_ORD_ID":  # among other sessions' ids
+                # An id is ambiguous only among the orders of other sessions.
+                if error.reason != "AMBIGUOUS_CL_ORD_ID":
                     raise
                 continue
             if order.session_id in self.executions.order_sessions:
@@ -324,39 +420,47 @@ class OrderEntry(Desk):
                 return True
         return False
 
-    async def _is_contradictory(self, message: Message) -> bool:
-        """Reject a request that disagrees with the order of its OrigClOrdID.
+    async def _reject_if_contradictory(self, message: Message) -> bool:
+        """Reject a request whose OrderID or Symbol is not that of its OrigClOrdID's order.
 
         The engine checks this too, but knows only its shard, and answers about the OrderID.
+        Returns whether the request was rejected.
         """
-        name, stated, ctx = message.get(41, "NONE"), stated_order_id(message), self.peer.ctx
-        known, order = self.executions.live.get(name), None
-        if not (ctx.is_sharded or (stated and name != "NONE")):
+        orig_cl_ord_id = message.get(41, "NONE")
+        order_id = stated_order_id(message)
+        ctx = self.peer.ctx
+        target = self.executions.live.get(orig_cl_ord_id)
+        has_both_ids = order_id and orig_cl_ord_id != "NONE"
+        if not (ctx.is_sharded or has_both_ids):
             return False
-        pending = self._waiting.get(name)
-        if known is None and (stated or not pending or message.get(55) != pending.get(55)):
-            with suppress(RefusalError, ClientError):  # left to the engine
-                order = await self.find(message, 41)
-                known = live_order(order)
-        if known is None or not known.order_id:
+        queried = None
+        in_flight = self._waiting.get(orig_cl_ord_id)
+        if target is None and (order_id or not in_flight or message.get(55) != in_flight.get(55)):
+            with suppress(RefusalError, ClientError):  # The check is then left to the engine.
+                queried = await self.find(message, 41)
+                target = live_order(queried)
+        if target is None or not target.order_id:
             return False
         symbol = self.naming.symbol(message)
-        if stated not in {0, known.identity, known.order_id}:
-            text = f"OrderID (37) {stated} is not that of order {name}"
-        elif symbol not in {"", self.naming.symbol({55: known.symbol})}:
-            text = f"Symbol (55) {symbol[:50]!r} is not that of order {known.identity}"
+        if order_id not in {0, target.identity, target.order_id}:
+            text = f"OrderID (37) {order_id} is not that of order {orig_cl_ord_id}"
+        elif symbol not in {"", self.naming.symbol({55: target.symbol})}:
+            text = f"Symbol (55) {symbol[:50]!r} is not that of order {target.identity}"
         else:
             return False
-        self.refuse(message, RefusalError(text, api.REJECT_REASON_ORDER_MISMATCH), order)
+        self.refuse(message, RefusalError(text, api.REJECT_REASON_ORDER_MISMATCH), queried)
         return True
 
-    def _expect(self, recovered: list[Message]) -> None:
+    def _expect_answers(self, recovered: list[Message]) -> None:
+        """Watch the execution stream for the answers to requests of earlier connections."""
+        # In reverse, so that the oldest of the requests that share a ClOrdID waits under it.
         for message in reversed(recovered):
-            quotes = QuoteRequest(message) if message[35] in QUOTE_TYPES else None
-            if quotes:
+            quotes = None
+            if message[35] in QUOTE_TYPES:
+                quotes = QuoteRequest(message)
                 quotes.identify(self.peer)
             else:
-                self._identify(message)
+                self._resolve_instrument_now(message)
             self.executions.expect(message, quotes)
 
     async def _resume(self, requests: list[Message], shards: set[Shard]) -> None:
@@ -373,61 +477,80 @@ class OrderEntry(Desk):
                 except ClientError as error:
                     self.refuse(message, RefusalError(str(error)))
 
-    async def _symbol(self, message: Message, command: AnyCommand) -> str:
-        """The symbol whose shard takes a command; "" for all shards."""
-        ctx, live = self.peer.ctx, self.executions.live
+    async def _routing_symbol(self, message: Message, command: AnyCommand) -> str:
+        """The symbol whose shard takes a command, or "" if it goes to all shards."""
+        ctx = self.peer.ctx
+        live = self.executions.live
         if isinstance(command, PlainOrder | pb.NewOrder | pb.MassCancel):
-            return self._own_symbol(command)
-        if order := live.get(command.orig_cl_ord_id):
-            return self.naming.symbol({55: order.symbol})
-        if (entry := self._waiting.get(command.orig_cl_ord_id)) and Tag.Symbol in entry:
-            return entry[55]
-        if ctx.directory.instrument_by_symbol(symbol := self.naming.symbol(message)):
+            return self._checked_symbol(command)
+        cached = live.get(command.orig_cl_ord_id)
+        if cached:
+            return self.naming.symbol({55: cached.symbol})
+        in_flight = self._waiting.get(command.orig_cl_ord_id)
+        if in_flight and Tag.Symbol in in_flight:
+            return in_flight[55]
+        symbol = self.naming.symbol(message)
+        if ctx.directory.instrument_by_symbol(symbol):
             return symbol
-        return (await self.find(message, 41)).symbol
+        queried = await self.find(message, 41)
+        return queried.symbol
 
-    def _own_symbol(self, command: PlainOrder | pb.NewOrder | pb.MassCancel) -> str:
-        ctx, used = self.peer.ctx, self.executions.live.get(command.cl_ord_id)
-        if used and ctx.shard_of(used.symbol) is not ctx.shard_of(command.symbol):
+    def _checked_symbol(self, command: PlainOrder | pb.NewOrder | pb.MassCancel) -> str:
+        """A command's symbol. Raises RefusalError if its ClOrdID is open on another shard.
+
+        An engine knows only the client order ids of its own shard.
+        """
+        ctx = self.peer.ctx
+        open_order = self.executions.live.get(command.cl_ord_id)
+        if open_order and ctx.shard_of(open_order.symbol) is not ctx.shard_of(command.symbol):
             text = f"ClOrdID (11) {command.cl_ord_id} has been used; choose another"
             raise RefusalError(text, api.REJECT_REASON_DUPLICATE_CL_ORD_ID)
         return command.symbol
 
     def _queue(self, entry: Entry, symbol: str) -> int:
-        """Hand a command to the lanes of its shards. Returns how many wait in the last one."""
+        """Hand a command to the senders of its shards. Returns how many wait in the last one."""
         ctx = self.peer.ctx
         if not ctx.is_sharded:
-            return self._lanes[ctx.home].put(entry)
+            return self._senders[ctx.home].put(entry)
+        _, command = entry
         shards = [ctx.shard_of(symbol)] if symbol else ctx.shards
-        self.executions.targets[entry[1].cl_ord_id] = shards
-        return [self._lanes[shard].put(entry) for shard in shards][-1]
+        self.executions.targets[command.cl_ord_id] = shards
+        queued_count = 0
+        for shard in shards:
+            queued_count = self._senders[shard].put(entry)
+        return queued_count
 
-    def _answerable(self) -> int:
-        return len(self._waiting) - sum(map(self.executions.is_stuck, self.executions.targets))
+    def _answerable_count(self) -> int:
+        """How many commands await an answer from shards that are up."""
+        stuck_count = sum(map(self.executions.is_stuck, self.executions.targets))
+        return len(self._waiting) - stuck_count
 
-    async def _after_answer(self, key: str) -> None:
-        """Wait for the request that a cancel or replace names.
+    async def _wait_for_answer_to(self, cl_ord_id: str) -> None:
+        """Wait for the answer to an earlier request, on which a cancel or replace depends.
 
         If its symbol is moving it is sent again later, and must not be overtaken meanwhile.
         """
         with suppress(TimeoutError):
             async with asyncio.timeout(self.peer.config.order_age_max_s):
-                while key in self._waiting and not self.executions.is_stuck(key):
+                while cl_ord_id in self._waiting and not self.executions.is_stuck(cl_ord_id):
                     await self._next_answer()
 
     async def _next_answer(self) -> None:
+        """Wait until a request may have been answered. The caller checks its condition again."""
         self.executions.answered.clear()
         if not self.peer.ctx.is_sharded:
             await self.executions.answered.wait()
             return
-        with suppress(TimeoutError):  # a shard may go down meanwhile
+        with suppress(TimeoutError):  # A shard may go down meanwhile.
             async with asyncio.timeout(RETRY_S):
                 await self.executions.answered.wait()
 
     async def _can_convert(self, symbol: str) -> bool:
+        """Whether the shard's rules let a replace change type, time in force or expiry."""
         shard = self.peer.ctx.shard_of(symbol)
         version = await shard.if_up(shard.client.rules_version())
-        return version is None or version >= RULES_11  # None: it is refused for the outage
+        # None means that the shard is down. The request is then rejected for the outage instead.
+        return version is None or version >= RULES_11
 
     def _needs_terms(self, message: Message, order: commands.LiveOrder) -> bool:
         """Whether a replace must be compared with more than is cached of its order."""
@@ -439,62 +562,77 @@ class OrderEntry(Desk):
         )
 
     def _plain_replace(self, message: Message, order: commands.LiveOrder) -> PlainReplace | None:
-        """None unless a replace changes only quantity and price, and needs no query."""
+        """Translate a replace if it changes only quantity and price and needs no query."""
         instrument = self.peer.ctx.directory.instrument_by_symbol(order.symbol)
-        is_whole = message.get(54) and message.get(40)
-        if instrument is None or not is_whole or self._needs_terms(message, order):
+        has_side_and_type = message.get(54) and message.get(40)
+        if instrument is None or not has_side_and_type or self._needs_terms(message, order):
             return None
         new = trading_sessions.new_order(self.peer, message, instrument)
-        if isinstance(new, PlainOrder) and (command := commands.plain_replace(message, new, order)):
+        if not isinstance(new, PlainOrder):
+            return None
+        command = commands.plain_replace(message, new, order)
+        if command is not None:
             command.order_qty = self._api_quantity(command.order_qty, order)
-            return command
-        return None
+        return command
 
     def _api_quantity(self, qty: int, order: commands.LiveOrder) -> int:
-        declined = self.executions.reporter.adjustment(order.identity).order_qty
-        return min(max(1, qty + declined), INT64_MAX) if qty > 0 else qty
+        """Convert a replace's OrderQty to the API's, which is higher for an adjusted order."""
+        declined_qty = self.executions.reporter.adjustment(order.identity).order_qty
+        if qty <= 0:
+            return qty
+        return min(max(1, qty + declined_qty), INT64_MAX)
 
-    async def _replace(self, message: Message) -> PlainReplace | pb.ReplaceOrder | None:
-        order, now = self.executions.live.get(message.get(41, "")), None
-        if order and (plain := self._plain_replace(message, order)):
-            return plain
+    async def _translate_replace(self, message: Message) -> PlainReplace | pb.ReplaceOrder | None:
+        """The command for a replace, or None if the request has been rejected instead."""
+        order = self.executions.live.get(message.get(41, ""))
+        if order:
+            plain = self._plain_replace(message, order)
+            if plain:
+                return plain
+        queried = None
         if order is None or self._needs_terms(message, order):
-            now = await self.find(message, 41)
-            order = live_order(now)
+            queried = await self.find(message, 41)
+            order = live_order(queried)
         try:
             instrument = await self.peer.instrument({55: order.symbol})
             required(message, 54)
             required(message, 40)
             new = order_message(trading_sessions.new_order(self.peer, message, instrument))
-            trading_sessions.check_kept(self.peer, message, now.terms if now else api.OrderTerms())
-            changed = conversion(message, new, order, now)
-            if converts := changed.ByteSize() and await self._can_convert(order.symbol):
-                order, now = converted(changed, order, now)
-            command = commands.replace(message, new, order, now)
+            old_terms = queried.terms if queried else api.OrderTerms()
+            trading_sessions.check_kept(self.peer, message, old_terms)
+            changed = conversion(message, new, order, queried)
+            converts = False
+            if changed.ByteSize():
+                converts = await self._can_convert(order.symbol)
+            if converts:
+                order, queried = converted(changed, order, queried)
+            command = commands.replace(message, new, order, queried)
             if converts:
                 command.terms.MergeFrom(changed)
             if self.peer.config.full_replace:
-                commands.check_restated(message, new, order, now)
+                commands.check_restated(message, new, order, queried)
         except RefusalError as error:
-            self.refuse(message, error, now)
+            self.refuse(message, error, queried)
             return None
         command.order_qty = self._api_quantity(command.order_qty, order)
-        if not isinstance(compact := compact_replace(command), PlainReplace):
-            self._changing_terms = command.cl_ord_id
+        compact = compact_replace(command)
+        if not isinstance(compact, PlainReplace):
+            self._terms_replace_id = command.cl_ord_id
         return compact
 
 
-def _use(message: Message, instrument: Instrument) -> Instrument:
-    """Let a request go on under the listing's symbol."""
+def _use_listed_symbol(message: Message, instrument: Instrument) -> None:
+    """Put the listing's symbol into a request, and remember the symbol that the client sent."""
     if message.get(55) != instrument.symbol:
         message.setdefault(SENT_SYMBOL, message.get(55, "[N/A]"))
         message[55] = instrument.symbol
-    return instrument
 
 
 def _in_flight_max(message: Message) -> int:
-    return IN_FLIGHT_MAX // (1 + len(message.raw) // 1024)  # every commit stores them all
+    # Every commit stores all unanswered requests, so the limit falls with each KiB of a request.
+    return IN_FLIGHT_MAX // (1 + len(message.raw) // 1024)
 
 
-def _is_repeat(message: Message) -> bool:
+def _is_marked_resent(message: Message) -> bool:
+    """Whether PossResend (97) or PossDupFlag (43) is set."""
     return "Y" in {message.get(97), message.get(43)}

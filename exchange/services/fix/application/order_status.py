@@ -1,4 +1,4 @@
-"""OrderStatusRequest and OrderMassStatusRequest."""
+"""Answer OrderStatusRequest (H) and OrderMassStatusRequest (AF)."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ REPORTS_AT_ONCE = 200
 
 
 class OrderStatus(Desk):
-    """Reports on any of the member's orders, however they were entered."""
+    """Answers FIX order status requests for any of the member's orders, however entered."""
 
     permissions = dict.fromkeys(("H", "AF"), Permission.MEMBER_READ)
 
@@ -30,18 +30,19 @@ class OrderStatus(Desk):
 
     async def handle(self, message: Message) -> None:
         """Answer with one ExecutionReport per order."""
-        await self._orders.executions.catch_up(self.peer.ctx.shards)  # missed reports come first
+        # Reports that the session has missed are sent before the status.
+        await self._orders.executions.catch_up(self.peer.ctx.shards)
         if message[35] == "AF":
             await self._mass_status(message)
             return
         try:
             await self._status(message)
         except (RefusalError, NotFoundError) as error:
-            self._none(message, str(error), (790, message.get(790)))
+            self._report_no_order(message, str(error), (790, message.get(790)))
         except ClientError as error:
             if error.reason != "AMBIGUOUS_CL_ORD_ID":
                 raise
-            self._none(message, str(error), (790, message.get(790)))
+            self._report_no_order(message, str(error), (790, message.get(790)))
 
     async def _status(self, message: Message) -> None:
         cl_ord_id, order_id = commands.target(message, 11)
@@ -52,7 +53,8 @@ class OrderStatus(Desk):
         )
         history = OrderHistory(self.peer.ctx, self.peer.client)
         record = await history.order_in(self._orders.naming.symbol(message), request)
-        order, units = record.order, None
+        order = record.order
+        units = None
         if record.HasField("display"):
             units = scales(displayed(order.symbol, record.display))
         else:
@@ -64,23 +66,30 @@ class OrderStatus(Desk):
 
     async def _mass_status(self, message: Message) -> None:
         peer = self.peer
+        # MassStatusReqType (585) asks for one security, all orders, or a party's orders.
         by_symbol = choice({"1": True, "7": False, "8": False}, 585, message[585])
-        symbol = (await peer.instrument(message)).symbol if by_symbol else ""
-        side = choice(SIDES, 54, code) if (code := message.get(54)) else None
+        symbol = ""
+        if by_symbol:
+            instrument = await peer.instrument(message)
+            symbol = instrument.symbol
+        side_code = message.get(54)
+        side = choice(SIDES, 54, side_code) if side_code else None
         await self._orders.settle()
         orders = await peer.client.list_orders(
             symbol=symbol, live_only=True, account=message.get(1, "")
         )
         orders = [order for order in orders if side in {None, order.side}]
         await peer.know({order.symbol for order in orders})
-        common = (584, message[584]), (911, len(orders))
+        request_id = (584, message[584])  # MassStatusReqID
+        report_count = (911, len(orders))  # TotNumReports
         if not orders:
-            self._none(message, "no open orders", *common, (912, "Y"))
+            self._report_no_order(message, "no open orders", request_id, report_count, (912, "Y"))
         for number, order in enumerate(orders, 1):
-            self._reporter.status(order, *common, (912, "Y" if number == len(orders) else "N"))
+            last_flag = (912, "Y" if number == len(orders) else "N")  # LastRptRequested
+            self._reporter.status(order, request_id, report_count, last_flag)
             if number % REPORTS_AT_ONCE == 0:
                 await peer.pace()
 
-    def _none(self, message: Message, text: str, *extra: Field) -> None:
+    def _report_no_order(self, message: Message, text: str, *extra: Field) -> None:
         body = no_order(self.peer, message, "I", REJECT_REASON_UNKNOWN_ORDER, text)
         self.peer.reply(message, "8", (17, gateway_id()), *extra, *body)

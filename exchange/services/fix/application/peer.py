@@ -1,4 +1,4 @@
-"""What the handlers of one logged-on session share."""
+"""The state of a logged-on FIX counterparty, and the base class of its request handlers."""
 
 from __future__ import annotations
 
@@ -32,15 +32,21 @@ from exchange.services.runtime import Context, Permission, Principal, Shard
 SUBSCRIPTIONS_MAX = 100
 """Per session. Each symbol of a market data request counts as one."""
 
-_DIGITS = {"s": 0, "ms": 3, "us": 6, "ns": 9}
+_DIGITS_BY_PRECISION = {"s": 0, "ms": 3, "us": 6, "ns": 9}
+# Values of BusinessRejectReason (380).
+_OTHER_REASON = 0
+_UNKNOWN_SECURITY = 2
 
 Work = Coroutine[Any, Any, object]
 
 
 class Login(NamedTuple):
-    """An authenticated Logon, with each shard's newest event then, and the schedule's window.
+    """An authenticated FIX Logon: who logged on, and with which options.
 
-    `copied_member` is set if staff log on to that member's drop copy.
+    Attributes:
+        event_seqs: each shard's newest event at the logon, by shard number.
+        window: the start and end of the schedule's current window in Unix seconds, if there is one.
+        copied_member: set if staff log on to that member's drop copy.
     """
 
     principal: Principal
@@ -51,17 +57,24 @@ class Login(NamedTuple):
     copied_member: str = ""
 
 
+class _Subscription(NamedTuple):
+    """A FIX session's running subscription, and how much it counts toward SUBSCRIPTIONS_MAX."""
+
+    task: asyncio.Task[object]
+    weight: int
+
+
 class Peer:
-    """One counterparty.
+    """A logged-on FIX counterparty: the session, settings, clients and tasks its handlers share.
 
     Attributes:
-        client: acts with the member's rights and rate limits.
-        clients: the same for each shard alone, by its number. Like `client`, they have a connection
-            of their own for long subscriptions, which is opened at first use.
+        client: calls the node's API with the member's rights and rate limits.
+        clients: such a client for each single shard, by shard number. Like `client`, each has a
+            connection of its own for long subscriptions, which is opened at first use.
         failure: the first error of a spawned task.
-        config: the gateway's settings, with the session's own in their place.
+        config: the gateway's settings, overridden by the session's own.
         is_fix44: messages are written as FIX 4.4. For FIX 4.2, `write` then converts them.
-        write: sends encoded fields.
+        write: sends a message whose fields are already encoded.
         time_digits: the decimals of a timestamp.
     """
 
@@ -86,7 +99,7 @@ class Peer:
         self.is_fix44 = session.identity.begin_string != FIXT11
         self.is_fix42 = session.identity.begin_string == FIX42
         self.write = self._write_fix42 if self.is_fix42 else session.send
-        self.time_digits = _DIGITS[self.config.time_precision]
+        self.time_digits = _DIGITS_BY_PRECISION[self.config.time_precision]
         session.use_precision(self.time_digits)
         if self.config.routing_ids:
             session.route = FULL_ROUTE
@@ -97,58 +110,68 @@ class Peer:
         }
         self.failure: BaseException | None = None
         self._tasks: set[asyncio.Task[object]] = set()
-        self._subscriptions: dict[tuple[str, str], tuple[asyncio.Task[object], int]] = {}
+        self._subscriptions: dict[tuple[str, str], _Subscription] = {}  # by MsgType and request id
 
     def shared(self, shard: Shard) -> AsyncClient:
-        """As `clients`, on the connection that all sessions share."""
+        """A shard's client with the member's rights, on the connection that all sessions share."""
         return shard.client_for(self.login.principal)
 
     def send(self, msg_type: str, *pairs: Field, resend: bool = True) -> None:
-        """Send a message of these fields."""
+        """Encode fields and send them as one message."""
         self.write(msg_type, fields(*pairs), resend=resend)
 
     def reply(self, request: Mapping[int, str], msg_type: str, *pairs: Field) -> None:
-        """As `send`, addressed to the request's sender if the session has routing ids."""
+        """Send the answer to a request, addressed to its sender if the session has routing ids."""
         route = reverse_route(request, FULL_ROUTE) if self.config.routing_ids else ""
         self.write(msg_type, route + fields(*pairs))
 
     def _write_fix42(self, msg_type: str, body: str, *, resend: bool = True) -> None:
-        is_copy, echoed = self.login.drop_copy, self.config.echo_tags
-        converted = fix42.convert(msg_type, body, is_copy=is_copy, echoed=echoed)
+        converted = fix42.convert(
+            msg_type, body, is_copy=self.login.drop_copy, echoed=self.config.echo_tags
+        )
         self.session.send(msg_type, converted, resend=resend)
 
     def parties(self, tags: str, source: str, *, names_session: bool) -> Echo:
-        """An order's parties as this session gets them."""
-        is_fix44, routing = self.is_fix44, self.config.routing_ids
-        return echo(tags, source, is_fix44=is_fix44, names_session=names_session, routing=routing)
+        """An order's party fields, as this session's FIX version and settings report them."""
+        return echo(
+            tags,
+            source,
+            is_fix44=self.is_fix44,
+            names_session=names_session,
+            routing=self.config.routing_ids,
+        )
 
     def timestamp(self, ns: int | None = None) -> str:
-        """A time, by default the present, in the session's precision."""
+        """Format a time, by default the present, in the session's precision."""
         return precise_timestamp(time.time_ns() if ns is None else ns, self.time_digits)
 
     async def pace(self) -> None:
-        """Let others run, and wait until the counterparty has read what was sent."""
+        """Let other tasks run, and wait until the counterparty has read what was sent."""
         await asyncio.sleep(0)
         await self.connection.writable.wait()
 
     async def instrument(self, message: Mapping[int, str]) -> Instrument:
         """The instrument that a request or a bare Symbol (55) names. Raises RefusalError."""
-        if isinstance(message, Message) and (block := self.block(message)):
-            return await self.resolve(block)
+        if isinstance(message, Message):
+            block = self.block(message)
+            if block:
+                return await self.resolve(block)
         symbol = required(message, 55)
-        if (found := self.ctx.directory.instrument_by_symbol(symbol)) is None:
+        instrument = self.ctx.directory.instrument_by_symbol(symbol)
+        if instrument is None:  # It may have been listed a moment ago.
             await self.ctx.sync()
-            if (found := self.ctx.directory.instrument_by_symbol(symbol)) is None:
-                text = f"unknown Symbol (55) {symbol[:50]!r}; a SecurityListRequest lists them"
-                raise RefusalError(text, REJECT_REASON_UNKNOWN_SYMBOL)
-        return found
+            instrument = self.ctx.directory.instrument_by_symbol(symbol)
+        if instrument is None:
+            text = f"unknown Symbol (55) {symbol[:50]!r}; a SecurityListRequest lists them"
+            raise RefusalError(text, REJECT_REASON_UNKNOWN_SYMBOL)
+        return instrument
 
     def block(self, message: Message) -> Block:
         """A request's Instrument block; empty if it has no more than a symbol."""
         return block_of(zip(message.tags, message.texts, strict=True), self.policy.ignored)
 
     def resolve_now(self, block: Block) -> Instrument:
-        """As `resolve`, among the listings that the gateway has heard of."""
+        """Resolve an Instrument block without updating the directory. Raises RefusalError."""
         return self.listings.resolve(block, is_strict=self.config.strict_fields)
 
     async def resolve(self, block: Block) -> Instrument:
@@ -164,58 +187,67 @@ class Peer:
         return self.listings.needs_sync(block, is_strict=self.config.strict_fields)
 
     def first_account(self) -> str:
-        """The name of the account that orders without one go to."""
+        """The name of the account that takes orders without an Account (1)."""
         member = self.ctx.directory.member_by_name(self.login.principal.member)
         account = self.ctx.directory.account_by_name(member.member_id, "") if member else None
         return account.name if account else ""
 
     async def know(self, symbols: Iterable[str]) -> None:
         """Wait until the directory has the instruments that the exchange has reported on."""
-        if not all(self.ctx.directory.instrument_by_symbol(name) for name in symbols if name):
+        if not all(self.ctx.directory.instrument_by_symbol(symbol) for symbol in symbols if symbol):
             await self.ctx.sync()
 
     def answered(self, request: Message, problem: str = "") -> None:
-        """Stop keeping an order request, whose answer is about to be sent."""
+        """Remove an order request from the store, because its answer is about to be sent."""
         arrived_s = self.journal.unanswered.pop(request.raw, None)
         if self.ctx.traces is not None and arrived_s is not None:
-            member, start_ns = self.login.principal.member, int(arrived_s * 1e9)
-            name = f"fix {request[35]}"
-            self.ctx.traces.gateway(name, member, request.get(11, ""), start_ns, problem)
+            member = self.login.principal.member
+            start_ns = int(arrived_s * 1e9)
+            span_name = f"fix {request[35]}"
+            self.ctx.traces.gateway(span_name, member, request.get(11, ""), start_ns, problem)
 
     def spawn(self, work: Work) -> asyncio.Task[object]:
         """Run a task that ends with the session. If it fails, the session ends."""
         task = asyncio.create_task(work)
         self._tasks.add(task)
-        task.add_done_callback(self._on_done)
+        task.add_done_callback(self._on_task_done)
         return task
 
     def subscribe(
         self, desk: Desk, request: Message, name: str, work: Callable[[], Work], weight: int = 1
     ) -> None:
-        """Run a subscription under its request id. Raises RefusalError."""
-        key, running = (request[35], name), self._subscriptions
-        for ended in [key for key, (task, _) in running.items() if task.done()]:
-            del running[ended]
+        """Run a subscription under the request id `name`. Raises RefusalError.
+
+        If the subscription fails later, the handler `desk` rejects its request then.
+        """
+        running = self._subscriptions
+        ended_keys = [key for key, subscription in running.items() if subscription.task.done()]
+        for ended_key in ended_keys:
+            del running[ended_key]
+        key = (request[35], name)
         if key in running:
             text = f"request id {name[:50]!r} is in use; unsubscribe or choose another"
             raise RefusalError(text, REJECT_REASON_DUPLICATE_REQUEST_ID)
-        if weight + sum(each for _, each in running.values()) > SUBSCRIPTIONS_MAX:
+        running_weight = sum(subscription.weight for subscription in running.values())
+        if running_weight + weight > SUBSCRIPTIONS_MAX:
             text = f"a session may hold {SUBSCRIPTIONS_MAX} subscriptions; open another session"
             raise RefusalError(text, REJECT_REASON_LIMIT_REACHED)
 
-        async def guarded() -> None:
+        async def run_or_refuse() -> None:
             try:
                 await work()
             except* (ClientError, UnreadableRecord) as errors:
                 desk.refuse(request, RefusalError(f"the request ended: {errors.exceptions[0]}"))
 
-        running[key] = self.spawn(guarded()), weight
+        task = self.spawn(run_or_refuse())
+        running[key] = _Subscription(task, weight)
 
     def unsubscribe(self, request: Message, name: str) -> None:
-        """End a subscription. Raises RefusalError if there is none."""
-        if (found := self._subscriptions.pop((request[35], name), None)) is None:
+        """End the subscription with the request id `name`. Raises RefusalError if there is none."""
+        subscription = self._subscriptions.pop((request[35], name), None)
+        if subscription is None:
             raise RefusalError(f"no subscription has the request id {name[:50]!r}")
-        cancel_until_done(found[0])
+        cancel_until_done(subscription.task)
 
     async def close(self) -> None:
         """End all tasks and the connection to the exchange."""
@@ -223,11 +255,15 @@ class Peer:
             for task in self._tasks:
                 task.cancel()  # cancellation: this loop repeats it, also for new tasks
             await asyncio.wait(self._tasks, timeout=1)
-        await asyncio.gather(*(client.close() for client in {self.client, *self.clients.values()}))
+        clients = {self.client, *self.clients.values()}
+        await asyncio.gather(*(client.close() for client in clients))
 
-    def _on_done(self, task: asyncio.Task[object]) -> None:
+    def _on_task_done(self, task: asyncio.Task[object]) -> None:
         self._tasks.discard(task)
-        if not task.cancelled() and (error := task.exception()) is not None:
+        if task.cancelled():
+            return
+        error = task.exception()
+        if error is not None:
             self.fail(error)
 
     def fail(self, error: BaseException) -> None:
@@ -240,29 +276,31 @@ class Peer:
 
 
 class Desk:
-    """Handles some message types for one session."""
+    """Base class of the handlers that answer one FIX session's requests of certain MsgTypes."""
 
     permissions: ClassVar[Mapping[str, Permission]]
-    """Its message types, with the permission that each needs."""
+    """The handler's MsgTypes, with the permission that each needs."""
 
     def __init__(self, peer: Peer) -> None:
         self.peer = peer
 
     def takes(self, message: Message) -> bool:
-        """Whether this desk wants a message. The first desk that does gets it."""
+        """Whether this handler wants a message. The first handler that does gets it."""
         return True
 
     async def handle(self, message: Message) -> None:
-        """Answer a message; later ones wait. May raise RefusalError or ClientError."""
+        """Answer a message while later ones wait. May raise RefusalError or ClientError."""
         raise NotImplementedError
 
     def refuse(self, message: Message, error: RefusalError) -> None:
-        """Answer a message that was not carried out."""
-        reason = 2 if error.reason == REJECT_REASON_UNKNOWN_SYMBOL else 0
+        """Answer a request that was not carried out, by default with a BusinessMessageReject."""
+        is_unknown_symbol = error.reason == REJECT_REASON_UNKNOWN_SYMBOL
+        reason = _UNKNOWN_SECURITY if is_unknown_symbol else _OTHER_REASON
         self.peer.session.business_reject(message, reason, str(error))
 
 
 async def newest_seq(client: AsyncClient, member: str) -> int:
     """The sequence number of the exchange's newest event. Staff must name a member."""
     async with aclosing(client.execution_pages(member=member, shared=True)) as pages:
-        return (await anext(pages)).seq
+        first_page = await anext(pages)
+        return first_page.seq

@@ -1,4 +1,4 @@
-"""The negative answer to each kind of order request."""
+"""FIX rejections of orders, cancels, replaces, mass cancels and quotes, with their reason codes."""
 
 from __future__ import annotations
 
@@ -10,13 +10,20 @@ from exchange.services.fix.application.peer import Peer
 from exchange.services.fix.application.values import SENT_SYMBOL, STALE
 
 OTHER = 99
+# The engine's reject reasons, by the OrdRejReason (103) that reports them.
 _ORD_REJ_REASONS: dict[int, tuple[int, ...]] = {
     1: (R.UNKNOWN_SYMBOL, R.INSTRUMENT_RETIRED),
     2: (R.EXCHANGE_CLOSED, R.INSTRUMENT_HALTED, R.HALTED_UNTIL_NEXT_DAY),
     3: (
-        *(R.ABOVE_MAX_ORDER_QTY, R.ABOVE_MAX_ORDER_NOTIONAL, R.POSITION_LIMIT_EXCEEDED),
-        *(R.CREDIT_LIMIT_EXCEEDED, R.INSUFFICIENT_CASH, R.INSUFFICIENT_POSITION),
-        *(R.INSUFFICIENT_MARGIN, R.CONCENTRATION_EXCEEDED, R.MARKET_IMPACT_TOO_LARGE),
+        R.ABOVE_MAX_ORDER_QTY,
+        R.ABOVE_MAX_ORDER_NOTIONAL,
+        R.POSITION_LIMIT_EXCEEDED,
+        R.CREDIT_LIMIT_EXCEEDED,
+        R.INSUFFICIENT_CASH,
+        R.INSUFFICIENT_POSITION,
+        R.INSUFFICIENT_MARGIN,
+        R.CONCENTRATION_EXCEEDED,
+        R.MARKET_IMPACT_TOO_LARGE,
     ),
     4: (R.AUCTION_MISSED,),
     5: (R.UNKNOWN_ORDER,),
@@ -55,15 +62,21 @@ def no_order(peer: Peer, request: Message, exec_type: str, reason: int, text: st
     """The fields of an ExecutionReport about an order that does not exist."""
     get = request.get
     return [
-        *((37, "NONE"), (11, get(11)), (150, exec_type), (39, 8), (1, get(1))),
-        *(
-            (55, get(SENT_SYMBOL) or get(55, "[N/A]")),
-            (54, get(54, 7)),
-            (38, get(38)),
-            (44, get(44)),
-        ),
-        *((151, 0), (14, 0), (6, 0), (60, peer.timestamp())),
-        *((103, ORD_REJ_REASON.get(reason, OTHER)), (58, text)),
+        (37, "NONE"),  # OrderID
+        (11, get(11)),  # ClOrdID
+        (150, exec_type),
+        (39, 8),  # OrdStatus: rejected
+        (1, get(1)),  # Account
+        (55, get(SENT_SYMBOL) or get(55, "[N/A]")),
+        (54, get(54, 7)),  # Side, by default undisclosed
+        (38, get(38)),  # OrderQty
+        (44, get(44)),  # Price
+        (151, 0),  # LeavesQty
+        (14, 0),  # CumQty
+        (6, 0),  # AvgPx
+        (60, peer.timestamp()),
+        (103, ORD_REJ_REASON.get(reason, OTHER)),
+        (58, text),
     ]
 
 
@@ -87,19 +100,33 @@ def reject(
         case "F" | "G" as msg_type:
             peer.reply(
                 request,
-                "9",
-                *((37, order_id or "NONE"), (11, request[11]), (41, request.get(41, "NONE"))),
-                *((39, status), (434, 1 if msg_type == "F" else 2)),
-                *((102, _CXL_REJ_REASON.get(reason, OTHER)), (58, text)),
+                "9",  # OrderCancelReject
+                (37, order_id or "NONE"),
+                (11, request[11]),
+                (41, request.get(41, "NONE")),
+                (39, status),
+                (434, 1 if msg_type == "F" else 2),  # CxlRejResponseTo
+                (102, _CXL_REJ_REASON.get(reason, OTHER)),
+                (58, text),
             )
         case "q":
             peer.reply(
                 request,
-                "r",
-                *((11, request[11]), (37, "NONE"), (1369, None if peer.is_fix44 else report_id)),
-                *((530, request[530]), (531, 0), (532, _MASS_REJ_REASON.get(reason, OTHER))),
+                "r",  # OrderMassCancelReport
+                (11, request[11]),
+                (37, "NONE"),
+                (1369, None if peer.is_fix44 else report_id),  # MassActionReportID
+                (530, request[530]),  # MassCancelRequestType
+                (531, 0),  # MassCancelResponse: rejected
+                (532, _MASS_REJ_REASON.get(reason, OTHER)),
                 (58, text),
             )
         case _:
-            code = 1 if reason == R.UNKNOWN_SYMBOL else OTHER
-            peer.reply(request, "b", (117, request.get(117)), (297, 5), (300, code), (58, text))
+            peer.reply(
+                request,
+                "b",  # MassQuoteAcknowledgement
+                (117, request.get(117)),  # QuoteID
+                (297, 5),  # QuoteStatus: rejected
+                (300, 1 if reason == R.UNKNOWN_SYMBOL else OTHER),  # QuoteRejectReason
+                (58, text),
+            )

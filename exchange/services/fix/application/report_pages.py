@@ -17,13 +17,15 @@ Row = AnyReport | pb.MassCancelReport
 
 
 class Stretch(NamedTuple):
-    """Reports up to an event. Sessions share the rows, so nobody may change them.
+    """Consecutive reports from a shard's execution stream, which FIX sessions take in one step.
+
+    Sessions share the rows, so nobody may change them.
 
     Attributes:
-        rows: in order; their `exec_id` includes the shard's `id_base`.
+        rows: the reports in order; their `exec_id` includes the shard's `id_base`.
         seq: the last event that it covers, without that base.
-        epoch: of the primary that sent it.
-        arrival_ns: if it begins with an order that has moved here, the time of that.
+        epoch: the epoch of the primary that sent it.
+        arrival_ns: if it begins with an order that has moved to this shard, the time of the move.
     """
 
     rows: list[Row]
@@ -33,18 +35,20 @@ class Stretch(NamedTuple):
 
 
 def stretches(shard: Shard, page: Page) -> list[Stretch]:
-    """A page, split where moved orders arrive. The page is used up."""
-    found = []
+    """Split a page where moved orders arrive. Its reports are changed, so it cannot be reused."""
+    page_stretches = []
     parts: Sequence[tuple[int, Page]] = [(0, page)]
     if shard.name and not isinstance(page, PlainPage):
         parts = split_at_arrivals(page)
     for arrival_ns, part in parts:
         reports: Sequence[AnyReport] = part.reports
-        rows: list[Row] = [*(without_moves(reports) if shard.name else reports)]
+        order_reports = without_moves(reports) if shard.name else reports
+        rows: list[Row] = [*order_reports]
         if part.mass_cancel_reports:
             rows = sorted([*part.mass_cancel_reports, *rows], key=attrgetter("exec_id"))
-        if base := shard.id_base:
+        id_base = shard.id_base
+        if id_base:
             for row in rows:
-                row.exec_id += base
-        found.append(Stretch(rows, part.seq, part.header.epoch, arrival_ns))
-    return found
+                row.exec_id += id_base
+        page_stretches.append(Stretch(rows, part.seq, part.header.epoch, arrival_ns))
+    return page_stretches

@@ -1,4 +1,4 @@
-"""Reports of the API as FIX ExecutionReports that follow the order state matrices.
+"""Write the API's reports as FIX ExecutionReports that follow the order state matrices.
 
 The API differs in three ways. A replace down to the executed quantity is a cancel, both sides of a
 trade share one id, and before rules version 10 a bust or correction leaves the order unchanged.
@@ -65,7 +65,10 @@ _ORD_TYPE: dict[int, str] = {value: code for code, value in ORD_TYPES.items()}
 _ORD_TYPE[api.ORD_TYPE_LIMIT_IF_TOUCHED] = "J"
 _TIME_IN_FORCE: dict[int, str] = {value: code for code, value in TIMES_IN_FORCE.items()}
 _PEG = {value: code for code, value in PEGS.items()}
-_REPRICED, _PARTIAL_DECLINE, _EXCHANGE_OPTION = 3, 5, 8
+# Values of ExecRestatementReason (378).
+_REPRICED = 3
+_PARTIAL_DECLINE = 5
+_EXCHANGE_OPTION = 8
 _RESTATEMENT_REASONS: dict[int, int] = {
     api.CANCEL_REASON_CORPORATE_ACTION: 0,
     api.CANCEL_REASON_UNSPECIFIED: _REPRICED,
@@ -82,18 +85,35 @@ _CANCEL_CAUSES = {
     for name, reason in api.CancelReason.items()
     if reason != api.CANCEL_REASON_REPLACED_TO_CUM_QTY
 } | {api.CANCEL_REASON_REQUESTED: ""}
-_FIX50_SUFFIXES = frozenset({None, "CD", "WI"})  # its dictionary rejects any other
+"""The encoded Text (58) of a cancel report, by cancel reason. A requested cancel has none."""
+_FIX50_SUFFIXES = frozenset({None, "CD", "WI"})
+"""The FIX 5.0 dictionary rejects any other SymbolSfx (65)."""
 _NO_TERMS = api.OrderTerms()
 
 OrderState = AnyReport | api.Order
+_SymbolAndUnits = tuple[str, PriceScale, int]
+"""Symbol, price scale and quantity decimals. A plain tuple, because each log entry makes one."""
 
 
 class Adjustment(NamedTuple):
-    """By how much FIX shows an order's figures lower than the API does."""
+    """How much lower FIX reports an order's quantities and notional than the API does.
+
+    Busts and corrections before rules version 10 cause this, and so does a replace down to the
+    executed quantity.
+    """
 
     cum_qty: int = 0
-    notional: str = "0"  # may exceed 64 bits
+    notional: str = "0"  # It is stored as text, because it may exceed 64 bits.
     order_qty: int = 0
+
+
+class _AdjustedOrder(NamedTuple):
+    """An order's quantities, average price and OrdStatus as FIX shows them after an adjustment."""
+
+    order_qty: int
+    cum_qty: int
+    avg_px: int
+    ord_status: str
 
 
 def exec_id(report: AnyReport) -> str:
@@ -116,22 +136,31 @@ def commission(report: AnyReport) -> list[Field]:
 
 
 class Reporter:
-    """Writes the ExecutionReports of one session."""
+    """Writes and sends the ExecutionReports of one FIX session.
+
+    Native code writes the ordinary reports. It must give the same bytes as the Python code here.
+    """
 
     def __init__(self, peer: Peer) -> None:
         self._peer = peer
         self._write = peer.write
         self._is_native = bool(NATIVE) and peer.config.time_precision == "ms"
-        self._has_details = peer.config.fill_details
-        self._entry, self._time = 0, ""
-        self._known: dict[str, tuple[str, PriceScale, int]] = {}
-        self._terms = peer.journal.notes("terms")
-        self._adjustments = peer.journal.notes("adjustments")
+        self._has_fill_details = peer.config.fill_details
+        # The events of a log entry share their time and units, so those are cached per entry.
+        self._log_index = 0
+        self._transact_time = ""
+        self._units_by_symbol: dict[str, _SymbolAndUnits] = {}
+        self._terms = peer.journal.notes("terms")  # by OrderID
+        self._adjustments = peer.journal.notes("adjustments")  # by OrderID
+        # The ExecID of the newest correction of each side of a trade.
         self._corrections = peer.journal.notes("corrections")
 
     def forget(self, *, with_terms: bool = True) -> None:
-        """Drop what is known of orders, because the log has gone back."""
-        for notes in (self._adjustments, self._corrections, *[self._terms] * with_terms):
+        """Drop the stored adjustments, corrections and terms, because the log has gone back."""
+        topics = [self._adjustments, self._corrections]
+        if with_terms:
+            topics.append(self._terms)
+        for notes in topics:
             for key in list(notes):
                 notes.put(key, None)
 
@@ -148,46 +177,54 @@ class Reporter:
         self._terms.put(identity(report), report.terms.SerializeToString())
 
     def observe(self, report: AnyReport) -> None:
-        """Follow an event of any of the member's orders, also one that is not reported here."""
-        if report.revised:
+        """Update the adjustment of any of the member's orders, even one not reported here."""
+        if report.revised:  # The engine has changed the order's figures itself.
             return
         if report.exec_type in {api.EXEC_TYPE_TRADE_CANCEL, api.EXEC_TYPE_TRADE_CORRECT}:
-            qty, notional = report.last_qty, report.last_qty * report.last_px
+            undone_qty = report.last_qty
+            undone_notional = report.last_qty * report.last_px
             if report.exec_type == api.EXEC_TYPE_TRADE_CORRECT:
-                qty = report.former_last_qty - qty
-                notional = report.former_last_qty * report.former_last_px - notional
+                undone_qty = report.former_last_qty - undone_qty
+                undone_notional = report.former_last_qty * report.former_last_px - undone_notional
             old = self.adjustment(identity(report))
-            declined = old.order_qty + (qty if report.leaves_qty else 0)
-            new = Adjustment(old.cum_qty + qty, str(int(old.notional) + notional), declined)
+            declined_qty = old.order_qty + (undone_qty if report.leaves_qty else 0)
+            new = Adjustment(
+                cum_qty=old.cum_qty + undone_qty,
+                notional=str(int(old.notional) + undone_notional),
+                order_qty=declined_qty,
+            )
             self._adjustments.put(identity(report), new)
         elif report.cancel_reason == api.CANCEL_REASON_REPLACED_TO_CUM_QTY:
             old = self.adjustment(identity(report))
-            declined = report.order_qty - report.cum_qty + old.cum_qty
-            self._adjustments.put(identity(report), old._replace(order_qty=declined))
+            declined_qty = report.order_qty - report.cum_qty + old.cum_qty
+            self._adjustments.put(identity(report), old._replace(order_qty=declined_qty))
 
     def report(self, report: AnyReport) -> None:
-        """Send the report of an event."""
-        if self._is_native and (body := self._natively(report)):
-            self._send(report, body)
+        """Send the ExecutionReport of an event."""
+        if self._is_native:
+            native_body = self._native_body(report)
+            if native_body:
+                self._send(report, native_body)
+                return
+        exec_type = EXEC_TYPES[report.exec_type]
+        if exec_type == "0":  # new
+            self._send(report, f"17={report.exec_id}\x01150=0\x01{self._order_fields(report)}")
             return
-        kind = EXEC_TYPES[report.exec_type]
-        if kind == "0":
-            self._send(report, f"17={report.exec_id}\x01150=0\x01{self._order(report)}")
-            return
-        if kind == "F":
-            self._send(
-                report,
-                f"17={fill_id(report)}\x01150=F\x01{self._order(report)}{self._fill(report)}",
-            )
-        elif kind == "4" and (cause := _CANCEL_CAUSES.get(report.cancel_reason)) is not None:
-            if former := report.orig_cl_ord_id:
-                cause += f"41={former}\x01"
-            self._send(report, f"17={report.exec_id}\x01150=4\x01{cause}{self._order(report)}")
-        elif kind in "GH":
-            self._amend_trade(report, kind)
+        if exec_type == "F":  # trade
+            order_fields = self._order_fields(report)
+            fill_fields = self._fill_fields(report)
+            self._send(report, f"17={fill_id(report)}\x01150=F\x01{order_fields}{fill_fields}")
+        elif exec_type == "4" and (cause := _CANCEL_CAUSES.get(report.cancel_reason)) is not None:
+            orig_cl_ord_id = report.orig_cl_ord_id
+            if orig_cl_ord_id:
+                cause += f"41={orig_cl_ord_id}\x01"
+            order_fields = self._order_fields(report)
+            self._send(report, f"17={report.exec_id}\x01150=4\x01{cause}{order_fields}")
+        elif exec_type in "GH":  # trade correction or bust
+            self._report_trade_amendment(report, exec_type)
         else:
             self.observe(report)
-            self._send(report, self._change(report, kind) + self._order(report))
+            self._send(report, self._change_fields(report, exec_type) + self._order_fields(report))
         if not report.leaves_qty and identity(report) in self._terms:
             self._terms.put(identity(report), None)
 
@@ -198,129 +235,165 @@ class Reporter:
         exec_type: str = "I",
         units: tuple[PriceScale, int] | None = None,
     ) -> None:
-        """Send the present state of an order; in `units`, if they are not today's."""
+        """Send the present state of an order.
+
+        `units` gives its price scale and quantity decimals, if they are not the instrument's today.
+        """
         head = fields((17, gateway_id()), (150, exec_type), *extra)
-        self._send(order, head + self._order(order, order.terms, units=units))
+        self._send(order, head + self._order_fields(order, order.terms, units=units))
 
     def _send(self, order: OrderState, body: str) -> None:
+        """Add the echoed tags, the cause of a forced order and the fill details, and send."""
         if order.tags:
-            body = self._with_kept(order, body)
-        if (
-            order.source in FORCED_SOURCES
-            and (cause := forced_cause(order))
-            and "\x0158=" not in body
-        ):
-            body += fields((58, cause.upper()))
-        if self._has_details and "\x0132=" in body and (listed := self._instrument(order)):
-            day = self._peer.listings.date(listed, order.transact_time.seconds)
-            body += fields((75, day), (15, listed.currency), (30, listed.mic))
+            body = self._with_echoed_fields(order, body)
+        if order.source in FORCED_SOURCES:
+            cause = forced_cause(order)
+            if cause and "\x0158=" not in body:  # A report has only one Text (58).
+                body += fields((58, cause.upper()))
+        if self._has_fill_details and "\x0132=" in body:  # Only fills have a LastQty (32).
+            instrument = self._instrument(order)
+            if instrument:
+                trade_date = self._peer.listings.date(instrument, order.transact_time.seconds)
+                body += fields((75, trade_date), (15, instrument.currency), (30, instrument.mic))
         self._write("8", body)
 
-    def _with_kept(self, order: OrderState, body: str) -> str:
+    def _with_echoed_fields(self, order: OrderState, body: str) -> str:
         """Add the echoed tags, and address the report and name its instrument as the order did."""
-        peer, kept = self._peer, single_values(order.tags, order.source)
+        peer = self._peer
+        sent = single_values(order.tags, order.source)
         if peer.config.echo_tags:
-            body += fields(*((tag, kept.get(tag)) for tag in peer.config.echo_tags))
+            body += fields(*((tag, sent.get(tag)) for tag in peer.config.echo_tags))
         if peer.login.drop_copy:
             return body
-        if (sent := kept.get(55)) and (listed := self._instrument(order)):
-            suffix = kept.get(65)
-            if sent == "[N/A]" or not (peer.is_fix44 or suffix in _FIX50_SUFFIXES):
-                sent, suffix = listed.symbol, None
-            series = dict(peer.listings.series(listed))
+        symbol = sent.get(55)
+        instrument = self._instrument(order) if symbol else None
+        if instrument:
+            suffix = sent.get(65)
+            if symbol == "[N/A]" or not (peer.is_fix44 or suffix in _FIX50_SUFFIXES):
+                symbol = instrument.symbol
+                suffix = None
+            series = dict(peer.listings.series(instrument))
             if series[202] and isinstance(order, api.Order) and not order.leaves_qty:
-                series[202] = kept.get(202)  # the option may have been adjusted since
-            named = fields(
-                (55, sent),
+                # A finished order keeps its StrikePrice: the option may have been adjusted since.
+                series[202] = sent.get(202)
+            isin = instrument.isin
+            instrument_fields = fields(
+                (55, symbol),
                 (65, suffix),
-                *(((48, listed.isin), (22, 4)) if listed.isin else ((48, listed.symbol), (22, 8))),
+                (48, isin or instrument.symbol),  # SecurityID
+                (22, 4 if isin else 8),  # SecurityIDSource: ISIN or exchange symbol
                 *series.items(),
             )
-            body = body.replace(f"\x0155={listed.symbol}\x01", f"\x01{named}", 1)
-        return reverse_route(kept, FULL_ROUTE) + body if peer.config.routing_ids else body
+            body = body.replace(f"\x0155={instrument.symbol}\x01", f"\x01{instrument_fields}", 1)
+        if peer.config.routing_ids:
+            return reverse_route(sent, FULL_ROUTE) + body
+        return body
 
-    def _natively(self, report: AnyReport) -> str | None:
-        """The fields of an ordinary acknowledgement, fill, cancel or replace; else None."""
-        order_id, peer = report.order_id, self._peer
+    def _native_body(self, report: AnyReport) -> str | None:
+        """Write an ordinary acknowledgement, fill, cancel or replace natively; else return None."""
+        order_id = report.order_id
+        peer = self._peer
         write = _native_writer(report.exec_type, report.flags, peer.is_fix44)
         if write is None or order_id in self._terms or order_id in self._adjustments:
             return None
-        listed = peer.ctx.instrument_at(report.symbol, report.exec_id)
-        if listed is None:
+        instrument = peer.ctx.instrument_at(report.symbol, report.exec_id)
+        if instrument is None:
             return None
         return write(
             report if isinstance(report, PlainReport) else report.SerializeToString(),
-            listed.price_decimals,
-            listed.price_offset,
-            listed.qty_decimals,
-            listed.symbol,
-            self._parties(report) if report.tags or peer.login.drop_copy else "",
+            instrument.price_decimals,
+            instrument.price_offset,
+            instrument.qty_decimals,
+            instrument.symbol,
+            self._party_fields(report) if report.tags or peer.login.drop_copy else "",
         )
 
-    def _stand_at(self, entry: int) -> None:
-        """The events of a log entry share their time and units. A status has no entry."""
-        if not entry or entry != self._entry:
-            self._entry, self._time = entry, ""
-            self._known.clear()
+    def _switch_log_entry(self, log_index: int) -> None:
+        """Clear the cached time and units, unless they are this log entry's. A status has 0."""
+        if not log_index or log_index != self._log_index:
+            self._log_index = log_index
+            self._transact_time = ""
+            self._units_by_symbol.clear()
 
-    def _parties(self, order: OrderState) -> str:
-        is_copy = self._peer.login.drop_copy
-        if not (order.tags or is_copy):
+    def _party_fields(self, order: OrderState) -> str:
+        is_drop_copy = self._peer.login.drop_copy
+        if not (order.tags or is_drop_copy):
             return ""
-        kept = self._peer.parties(order.tags, order.source, names_session=is_copy)
-        return fields(*kept.secondary, *kept.parties)
+        echoed = self._peer.parties(order.tags, order.source, names_session=is_drop_copy)
+        return fields(*echoed.secondary, *echoed.parties)
 
-    def _change(self, report: AnyReport, kind: str) -> str:
-        reason, text = report.cancel_reason, report.text
-        code: Field = (378, None)
-        if reason == api.CANCEL_REASON_REPLACED_TO_CUM_QTY:
-            kind = "5"
-        elif reason:
-            text = api.CancelReason.Name(reason).removeprefix("CANCEL_REASON_")
-        if kind == "8":
-            code = (103, ORD_REJ_REASON.get(report.reject_reason, OTHER))
-        elif kind == "D":
-            code = (378, _RESTATEMENT_REASONS.get(reason, _EXCHANGE_OPTION))
-        elif kind == "L" and self._peer.is_fix44:
-            kind, code, text = "D", (378, _EXCHANGE_OPTION), "TRIGGERED"
+    def _change_fields(self, report: AnyReport, exec_type: str) -> str:
+        """The leading fields of a replace, rejection, expiry, restatement or trigger."""
+        cancel_reason = report.cancel_reason
+        text = report.text
+        reason_field: Field = (378, None)  # A field without a value is left out.
+        if cancel_reason == api.CANCEL_REASON_REPLACED_TO_CUM_QTY:
+            exec_type = "5"  # FIX reports this cancel as a replace.
+        elif cancel_reason:
+            text = api.CancelReason.Name(cancel_reason).removeprefix("CANCEL_REASON_")
+        if exec_type == "8":
+            reason_field = (103, ORD_REJ_REASON.get(report.reject_reason, OTHER))
+        elif exec_type == "D":
+            reason_field = (378, _RESTATEMENT_REASONS.get(cancel_reason, _EXCHANGE_OPTION))
+        elif exec_type == "L" and self._peer.is_fix44:
+            # FIX 4.4 has no ExecType for a trigger, so it gets a restatement.
+            exec_type = "D"
+            reason_field = (378, _EXCHANGE_OPTION)
+            text = "TRIGGERED"
         return fields(
-            (17, report.exec_id), (150, kind), (41, report.orig_cl_ord_id), code, (58, text)
+            (17, report.exec_id),
+            (150, exec_type),
+            (41, report.orig_cl_ord_id),
+            reason_field,
+            (58, text),
         )
 
-    def _amend_trade(self, report: AnyReport, kind: str) -> None:
-        before = self.adjustment(identity(report)).order_qty
+    def _report_trade_amendment(self, report: AnyReport, exec_type: str) -> None:
+        """Report a bust (H) or correction (G), and restate the order if it frees quantity."""
+        declined_before = self.adjustment(identity(report)).order_qty
         self.observe(report)
-        freed = max(0, self.adjustment(identity(report)).order_qty - before)
-        if report.revised and report.leaves_qty:
-            freed = (
-                report.last_qty if kind == "H" else max(0, report.former_last_qty - report.last_qty)
-            )
-        key, own_id = report.trade_id * 2 + (report.side == api.SIDE_BUY), exec_id(report)
-        refers_to = self._corrections.get(key, fill_id(report))
-        self._corrections.put(key, own_id if kind == "G" else None)
-        head = fields((17, own_id), (19, refers_to), (150, kind), (58, report.text))
-        self._send(report, head + self._order(report, freed=freed) + self._fill(report))
-        if freed:  # the matrices reopen this quantity, but it does not return to the book
-            head = fields((17, f"{own_id}R"), (150, "D"), (378, _PARTIAL_DECLINE))
-            self._send(report, head + self._order(report))
+        declined_after = self.adjustment(identity(report)).order_qty
+        if not (report.revised and report.leaves_qty):
+            freed_qty = max(0, declined_after - declined_before)
+        elif exec_type == "H":
+            freed_qty = report.last_qty
+        else:
+            freed_qty = max(0, report.former_last_qty - report.last_qty)
+        trade_side_key = report.trade_id * 2 + int(report.side == api.SIDE_BUY)
+        amendment_id = exec_id(report)
+        exec_ref_id = self._corrections.get(trade_side_key, fill_id(report))
+        self._corrections.put(trade_side_key, amendment_id if exec_type == "G" else None)
+        head = fields((17, amendment_id), (19, exec_ref_id), (150, exec_type), (58, report.text))
+        order_fields = self._order_fields(report, freed_qty=freed_qty)
+        self._send(report, head + order_fields + self._fill_fields(report))
+        if freed_qty:
+            # The matrices reopen this quantity, but it does not return to the book.
+            head = fields((17, f"{amendment_id}R"), (150, "D"), (378, _PARTIAL_DECLINE))
+            self._send(report, head + self._order_fields(report))
 
     def _instrument(self, order: OrderState) -> Instrument | None:
-        """As it was at the time of a report; as it is now for a status."""
-        if seq := getattr(order, "exec_id", 0):
+        """An order's instrument: as it was at the time of a report, or as it is for a status."""
+        seq = getattr(order, "exec_id", 0)
+        if seq:
             return self._peer.ctx.instrument_at(order.symbol, seq)
         return self._peer.ctx.directory.instrument_by_symbol(order.symbol)
 
-    def _listed(self, order: OrderState) -> tuple[str, PriceScale, int]:
-        symbol, instrument = order.symbol, self._instrument(order)
-        if instrument is None:  # a reject for an unknown symbol
+    def _load_units(self, order: OrderState) -> _SymbolAndUnits:
+        symbol = order.symbol
+        instrument = self._instrument(order)
+        if instrument is None:  # This is the rejection of an order for an unknown symbol.
             return symbol, PriceScale(), 0
-        self._known[symbol] = instrument.symbol, *scales(instrument)
-        return self._known[symbol]
+        price_scale, qty_decimals = scales(instrument)
+        self._units_by_symbol[symbol] = (instrument.symbol, price_scale, qty_decimals)
+        return self._units_by_symbol[symbol]
 
-    def _fill(self, report: AnyReport) -> str:
-        _, px, qty = self._known.get(report.symbol) or self._listed(report)
+    def _fill_fields(self, report: AnyReport) -> str:
+        """LastQty, LastPx, the trade's id, the commission and LastLiquidityInd (851)."""
+        symbol_and_units = self._units_by_symbol.get(report.symbol) or self._load_units(report)
+        _, price_scale, qty_decimals = symbol_and_units
         text = (
-            f"32={decimal(report.last_qty, qty)}\x0131={price_text(report.last_px, px)}\x01"
+            f"32={decimal(report.last_qty, qty_decimals)}\x01"
+            f"31={price_text(report.last_px, price_scale)}\x01"
             f"527={report.trade_id}\x01"
         )
         if report.commission:
@@ -328,101 +401,147 @@ class Reporter:
         if report.liquidity in {api.LIQUIDITY_MAKER, api.LIQUIDITY_TAKER}:
             text += f"851={report.liquidity}\x01"
         elif not (self._peer.is_fix44 or report.book) and report.exec_type == api.EXEC_TYPE_TRADE:
-            text += "851=4\x01"
+            text += "851=4\x01"  # Only FIX 5.0 has this value, for an auction.
         return text if self._peer.is_fix44 else f"{text}880={report.trade_id}\x01"
 
-    def _order(
+    def _order_fields(
         self,
         order: OrderState,
         terms: api.OrderTerms | None = None,
-        freed: int = 0,
+        freed_qty: int = 0,
         units: tuple[PriceScale, int] | None = None,
     ) -> str:
-        order_id, symbol = order.first_order_id or order.order_id, order.symbol
-        self._stand_at(getattr(order, "log_index", 0))
-        if not self._time:
-            self._time = self._peer.timestamp(order.transact_time.ToNanoseconds())
-        symbol, px, qty = (
-            (symbol, *units) if units else self._known.get(symbol) or self._listed(order)
-        )
-        total, done, average = order.order_qty, order.cum_qty, order.avg_px
-        status = ORD_STATUS[order.ord_status]
+        """The fields that describe the order in every report."""
+        order_id = order.first_order_id or order.order_id
+        symbol = order.symbol
+        self._switch_log_entry(getattr(order, "log_index", 0))
+        if not self._transact_time:
+            self._transact_time = self._peer.timestamp(order.transact_time.ToNanoseconds())
+        if units:
+            price_scale, qty_decimals = units
+        else:
+            symbol_and_units = self._units_by_symbol.get(symbol) or self._load_units(order)
+            symbol, price_scale, qty_decimals = symbol_and_units
+        order_qty = order.order_qty
+        cum_qty = order.cum_qty
+        avg_px = order.avg_px
+        ord_status = ORD_STATUS[order.ord_status]
         if order_id in self._adjustments:
-            total, done, average, status = self._adjusted(order)
+            order_qty, cum_qty, avg_px, ord_status = self._adjusted(order)
         flags = order.flags
-        side = (flags and code_of(SHORT_SALES, flags)) or order.side or 7
+        short_sale_side = code_of(SHORT_SALES, flags) if flags else ""
+        side = short_sale_side or order.side or 7  # 7 is undisclosed.
         time_in_force = _TIME_IN_FORCE.get(order.time_in_force, "0")
         text = (
-            f"37={order_id or 'NONE'}\x0111={clean(order.cl_ord_id) or 'NONE'}\x0139={status}\x01"
-            f"1={order.account or 'NONE'}\x0155={symbol or '[N/A]'}\x0154={side}\x01"
-            f"38={decimal(total + freed, qty)}\x0140={_ORD_TYPE.get(order.ord_type, 'P')}\x01"
-            f"59={time_in_force}\x01151={decimal(order.leaves_qty + freed, qty)}\x01"
-            f"14={decimal(done, qty)}\x016={price_text(average, px) if average else 0}\x01"
-            f"60={self._time}\x01{self._parties(order)}"
+            f"37={order_id or 'NONE'}\x01"
+            f"11={clean(order.cl_ord_id) or 'NONE'}\x01"
+            f"39={ord_status}\x01"
+            f"1={order.account or 'NONE'}\x01"
+            f"55={symbol or '[N/A]'}\x01"
+            f"54={side}\x01"
+            f"38={decimal(order_qty + freed_qty, qty_decimals)}\x01"
+            f"40={_ORD_TYPE.get(order.ord_type, 'P')}\x01"
+            f"59={time_in_force}\x01"
+            f"151={decimal(order.leaves_qty + freed_qty, qty_decimals)}\x01"
+            f"14={decimal(cum_qty, qty_decimals)}\x01"
+            f"6={price_text(avg_px, price_scale) if avg_px else 0}\x01"
+            f"60={self._transact_time}\x01"
+            f"{self._party_fields(order)}"
         )
         if terms is None and order_id in self._terms:
             terms = api.OrderTerms.FromString(self._terms[order_id])
-        if terms is not None or flags or time_in_force == "6":
-            return text + _instructions(order, terms or _NO_TERMS, px, qty)
-        return f"{text}44={price_text(price, px)}\x01" if (price := order.price) else text
+        is_good_till_date = time_in_force == "6"
+        if terms is not None or flags or is_good_till_date:
+            return text + _instruction_fields(order, terms or _NO_TERMS, price_scale, qty_decimals)
+        price = order.price
+        return f"{text}44={price_text(price, price_scale)}\x01" if price else text
 
-    def _adjusted(self, order: OrderState) -> tuple[int, int, int, str]:
-        less = self.adjustment(identity(order))
-        done = order.cum_qty - less.cum_qty
-        total = max(order.order_qty - less.order_qty, done)
-        average = (int(order.cum_notional) - int(less.notional)) // done if done else 0
+    def _adjusted(self, order: OrderState) -> _AdjustedOrder:
+        adjustment = self.adjustment(identity(order))
+        cum_qty = order.cum_qty - adjustment.cum_qty
+        order_qty = max(order.order_qty - adjustment.order_qty, cum_qty)
+        avg_px = 0
+        if cum_qty:
+            avg_px = (int(order.cum_notional) - int(adjustment.notional)) // cum_qty
         if order.leaves_qty:
-            status = "1" if done else "0"
-        elif done and done == total:
-            status = "2"
+            status = api.ORD_STATUS_PARTIALLY_FILLED if cum_qty else api.ORD_STATUS_NEW
+        elif cum_qty and cum_qty == order_qty:
+            status = api.ORD_STATUS_FILLED
+        elif order.ord_status == api.ORD_STATUS_EXPIRED:
+            status = api.ORD_STATUS_EXPIRED
         else:
-            status = "C" if order.ord_status == api.ORD_STATUS_EXPIRED else "4"
-        return total, done, average, status
+            status = api.ORD_STATUS_CANCELED
+        return _AdjustedOrder(order_qty, cum_qty, avg_px, ORD_STATUS[status])
 
 
-def _instructions(order: OrderState, terms: api.OrderTerms, px: PriceScale, qty: int) -> str:
-    flags, expiry = order.flags | terms.more_flags, order.expire_time
+def _instruction_fields(
+    order: OrderState, terms: api.OrderTerms, price_scale: PriceScale, qty_decimals: int
+) -> str:
+    """An order's prices, ExecInst (18), capacity, trading session, terms and expiry."""
+    flags = order.flags | terms.more_flags
+    expiry = order.expire_time
     if flags & api.ORDER_FLAG_POST_ONLY_REPRICE:
         flags |= api.ORDER_FLAG_POST_ONLY
-    codes = [code for code, flag in FLAGS.items() if flags & flag]
-    prices: list[Field] = [(44, price_text(order.price, px))]
+    exec_inst = [code for code, flag in FLAGS.items() if flags & flag]
+    prices: list[Field] = [(44, price_text(order.price, price_scale))]
     if terms.peg:
-        codes.append(_PEG[terms.peg])
-        prices = [(44, price_text(terms.peg_limit, px)), (839, price_text(order.price, px))]
-        prices.append((211, price_text(terms.peg_offset, px.steps)))
+        exec_inst.append(_PEG[terms.peg])
+        prices = [
+            (44, price_text(terms.peg_limit, price_scale)),
+            (839, price_text(order.price, price_scale)),  # PeggedPrice
+            (211, price_text(terms.peg_offset, price_scale.steps)),  # PegOffsetValue
+        ]
     elif terms.trail:
-        codes.append("a")
-        in_points = terms.trail_unit == api.TRAIL_UNIT_BASIS_POINTS
+        exec_inst.append("a")  # trailing stop peg
+        in_basis_points = terms.trail_unit == api.TRAIL_UNIT_BASIS_POINTS
         offset = terms.trail if order.side == api.SIDE_BUY else -terms.trail
-        prices += [(211, decimal(offset, 0 if in_points else px.decimals)), (836, int(in_points))]
-    shown = {
-        tag: value if term.unit is Unit.CHOICE else term.shown(value, px, qty)
-        for tag, term in REPORTED_TERMS.items()
-        if (value := getattr(terms, term.name))
-    }
+        decimals = 0 if in_basis_points else price_scale.decimals
+        prices += [(211, decimal(offset, decimals)), (836, int(in_basis_points))]
+    term_values = {}
+    for tag, term in REPORTED_TERMS.items():
+        value = getattr(terms, term.name)
+        if value:
+            is_code = term.unit is Unit.CHOICE
+            term_values[tag] = value if is_code else term.shown(value, price_scale, qty_decimals)
     if flags & api.ORDER_FLAG_HIDDEN:
-        shown[111] = 0
+        term_values[111] = 0  # MaxFloor
     return fields(
         *prices,
-        (18, " ".join(codes)),
+        (18, " ".join(exec_inst)),
         (528, code_of(CAPACITIES, flags)),
         (336, AFTER_HOURS if flags & api.ORDER_FLAG_EXTENDED_HOURS else None),
-        *shown.items(),
+        *term_values.items(),
         (126, timestamp(expiry.seconds, expiry.nanos) if expiry.seconds else None),
     )
 
 
-_NUMBERS = {field.name: field.number for field in ExecutionReport.DESCRIPTOR.fields}
-_NUMBERS["ts_ns"] = _NUMBERS["transact_time"]
+_FIELD_NUMBERS = {field.name: field.number for field in ExecutionReport.DESCRIPTOR.fields}
+_FIELD_NUMBERS["ts_ns"] = _FIELD_NUMBERS["transact_time"]
 _NOT_WRITTEN = (
-    *("exec_id", "exec_type", "symbol", "side", "cum_notional", "log_index", "flags", "book"),
-    *("canceled_qty", "session_id", "id_scope", "source", "tags", "former_terms"),
+    "exec_id",
+    "exec_type",
+    "symbol",
+    "side",
+    "cum_notional",
+    "log_index",
+    "flags",
+    "book",
+    "canceled_qty",
+    "session_id",
+    "id_scope",
+    "source",
+    "tags",
+    "former_terms",
 )
 
 
 @lru_cache(maxsize=1024)
 def _native_writer(exec_type: int, flags: int, is_fix44: bool) -> Writer | None:  # noqa: FBT001 - a cache key
-    """What `Reporter.report` writes, as a table. Its arguments are the symbol and the parties."""
+    """Build the native writer for one kind of report, or return None if there is none.
+
+    Its table must give the bytes that `Reporter.report` writes in Python. The writer's arguments
+    0 and 1 are the symbol and the encoded parties.
+    """
     tail: list[Step] = []
     if exec_type == api.EXEC_TYPE_NEW:
         head = [Step("17={}|150=0|", Kind.NUMBER, "exec_id")]
@@ -442,16 +561,19 @@ def _native_writer(exec_type: int, flags: int, is_fix44: bool) -> Writer | None:
             Step("17=T{}", Kind.NUMBER, "trade_id"),
             Step("{}|150=F|", Kind.CODE, "side", None, {api.SIDE_BUY: "B", api.SIDE_SELL: "S"}),
         ]
-        makers: dict[int, str] = {x: str(x) for x in (api.LIQUIDITY_MAKER, api.LIQUIDITY_TAKER)}
+        liquidity_codes: dict[int, str] = {
+            liquidity: str(liquidity) for liquidity in (api.LIQUIDITY_MAKER, api.LIQUIDITY_TAKER)
+        }
         tail = [
             Step("32={}|", Kind.QUANTITY, "last_qty"),
             Step("31={}|", Kind.PRICE, "last_px"),
             Step("527={}|", Kind.NUMBER, "trade_id"),
             Step("12={}|13=3|", Kind.TEXT, "commission", ""),
             Step("479={}|", Kind.TEXT, "commission_currency", ""),
-            Step("851={}|", Kind.CODE, "liquidity", "" if is_fix44 else None, makers),
-            *([] if is_fix44 else [Step("880={}|", Kind.NUMBER, "trade_id")]),
+            Step("851={}|", Kind.CODE, "liquidity", "" if is_fix44 else None, liquidity_codes),
         ]
+        if not is_fix44:
+            tail.append(Step("880={}|", Kind.NUMBER, "trade_id"))
     else:
         return None
     short_sale = code_of(SHORT_SALES, flags)
@@ -471,6 +593,6 @@ def _native_writer(exec_type: int, flags: int, is_fix44: bool) -> Writer | None:
         Step("60={}|", Kind.TIME, "transact_time"),
         Step("{}", Kind.ARGUMENT, 1),
         Step("44={}|", Kind.PRICE, "price", ""),
-        Step(_instructions(ExecutionReport(flags=flags), _NO_TERMS, PriceScale(), 0)),
+        Step(_instruction_fields(ExecutionReport(flags=flags), _NO_TERMS, PriceScale(), 0)),
     ]
-    return writer([*head, *order, *tail], _NUMBERS, _NOT_WRITTEN, PlainReport)
+    return writer([*head, *order, *tail], _FIELD_NUMBERS, _NOT_WRITTEN, PlainReport)

@@ -1,4 +1,7 @@
-"""How old a request was when it was sent. All times are the client's, so its clock may be off."""
+"""Reject FIX requests that were already stale when they were sent.
+
+Only the client's own timestamps are compared, so its clock may be off.
+"""
 
 from __future__ import annotations
 
@@ -9,19 +12,21 @@ from exchange.services.fix.config import Config
 
 def age_of(message: Message, config: Config) -> float:
     """Seconds from OrigSendingTime (122) or TransactTime (60) to SendingTime (52)."""
-    tags = [122] if message.get(43) == "Y" else []
-    if config.check_transact_time or message.get(97) == "Y":
-        tags.append(60)
-    if not tags:
+    is_poss_dup = message.get(43) == "Y"
+    origin_tags = [122] if is_poss_dup else []
+    if config.check_transact_time or message.get(97) == "Y":  # PossResend
+        origin_tags.append(60)
+    if not origin_tags:
         return 0
     sent_ns = timestamp_ns(message[52]) or 0
-    first_ns = min(timestamp_ns(message.get(tag, "")) or sent_ns for tag in tags)
+    first_ns = min(timestamp_ns(message.get(tag, "")) or sent_ns for tag in origin_tags)
     return max(sent_ns - first_ns, 0) / 1e9
 
 
 def check_age(message: Message, config: Config) -> None:
     """Raise RefusalError if a request was stale when it was sent."""
-    if (age_s := age_of(message, config)) > config.order_age_max_s:
+    age_s = age_of(message, config)
+    if age_s > config.order_age_max_s:
         text = (
             f"stale: the request is {age_s:.0f} s old, and the limit is "
             f"{config.order_age_max_s:g} s; this copy was not entered"

@@ -1,4 +1,4 @@
-"""Decimal numbers and codes of FIX, and their counterparts in the API."""
+"""Convert FIX prices, quantities and enumerated codes to and from those of the node's API."""
 
 from __future__ import annotations
 
@@ -56,7 +56,10 @@ SENT_SYMBOL = -55
 
 
 class RefusalError(Exception):
-    """The gateway refuses a request itself. `reason` is a RejectReason of the API, or 0."""
+    """The FIX gateway rejects a request itself, without sending it to the exchange.
+
+    `reason` is a RejectReason of the API, STALE, or 0.
+    """
 
     def __init__(self, text: str, reason: int = 0) -> None:
         super().__init__(text)
@@ -71,7 +74,10 @@ def required(message: Mapping[int, str], tag: int) -> str:
 
 
 def choice(table: Mapping[str, T], tag: int, code: str) -> T:
-    """What a code stands for. Raises RefusalError."""
+    """Look up a field's code in a table. Raises RefusalError, which lists the supported codes.
+
+    Some callers want only that check, and pass a table whose values mean nothing.
+    """
     if code not in table:
         text = f"{named(tag)} {code[:20]!r} is not supported; use one of {' '.join(table)}"
         raise RefusalError(text, api.REJECT_REASON_INSTRUCTION_NOT_SUPPORTED)
@@ -98,7 +104,8 @@ def price(tag: int, text: str | None, scale: PriceScale) -> int:
         return 0
     value = units(tag, text, scale.decimals) + scale.offset
     # Where 0 is not a price, many clients send it to mean none.
-    if not bool(scale.offset) <= value <= INT64_MAX:
+    lowest = 1 if scale.offset else 0
+    if not lowest <= value <= INT64_MAX:
         bounds = f"{price_text(1, scale)} to {price_text(INT64_MAX, scale)}"
         raise RefusalError(f"{named(tag)} {text} is outside {bounds}")
     return value
