@@ -44,7 +44,9 @@ def refuse_unapplied(directory: Path) -> None:
 
 
 class BufferedStore(SessionStore):
-    """`on_problem` and `on_timeout` may be called on the thread.
+    """The default FIX session store: commits go to a redo log, and a thread applies them to SQL.
+
+    `on_problem` and `on_timeout` may be called on the thread.
 
     Raises StoreWentBack if database and redo log together may lack a commit.
     """

@@ -1,4 +1,4 @@
-"""What a commit changes in a session, and the table rows that such changes add up to."""
+"""The record of one commit to a FIX session, and the SQL rows that such records add up to."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ last, whose time is the row's.
 
 
 class Change(msgspec.Struct, array_like=True, gc=False):
-    """It applies only to the session's revision `base`. The redo log stores it in this layout."""
+    """One commit to a FIX session: its sequence numbers, new messages and changed notes.
+
+    It applies only to the session's revision `base`. The redo log stores it in this layout.
+    """
 
     comp_id: str
     base: int
@@ -39,7 +42,7 @@ class Change(msgspec.Struct, array_like=True, gc=False):
 
 
 class Rows(NamedTuple):
-    """The parameters of one transaction, by statement."""
+    """The SQL parameters of one transaction of the FIX session store, by statement."""
 
     sessions: list[tuple[object, ...]]
     log: list[tuple[object, ...]]

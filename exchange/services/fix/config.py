@@ -24,7 +24,7 @@ RESTORED_FILE = "FROM_BACKUP"
 
 
 class SessionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One FIX session, under its SenderCompID. Settings that it leaves out are the gateway's.
+    """Settings of one FIX session, under its SenderCompID. Those left out are the gateway's.
 
     Attributes:
         member: the only member that may use this SenderCompID.
@@ -63,7 +63,7 @@ class SessionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The FIX gateway.
+    """Settings of the FIX gateway.
 
     Attributes:
         listen: HOST:PORT. Empty means loopback, on port 9878 or a free one.

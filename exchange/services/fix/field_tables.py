@@ -1,4 +1,4 @@
-"""Which fields of an order request are applied, and which are harmless.
+"""Tables of the FIX tags that an order request may have: applied, harmless or restricted.
 
 docs/trading/fix-fields.md lists the same, with the reasons.
 """
@@ -109,7 +109,7 @@ PLAIN_ORDER = (ENVELOPE | ORDER | HARMLESS) - INSTRUMENT
 
 
 def is_private(tag: int) -> bool:
-    """Whether it is the client's own. The session layer lets those pass only if told to."""
+    """Whether a tag is the client's own. The session layer passes those only if configured to."""
     return tag in USER_DEFINED and tag not in NAMES
 
 

@@ -1,4 +1,4 @@
-"""The session store's commits in a write-ahead log (`storage.wal`).
+"""The redo log of the FIX session store: its commits in a write-ahead log (`storage.wal`).
 
 A frame holds its record's number, the number of the oldest record that the database may lack, and
 the record. While the log is in use, `redo-0` says so: release 0.4.0 then refuses to start, and this
@@ -63,7 +63,7 @@ def set_aside(directory: Path) -> None:
 
 
 class RedoLog:
-    """The writer. It starts with an empty log. Its methods raise OSError.
+    """Writes the FIX session store's redo log, starting empty. Its methods raise OSError.
 
     Attributes:
         size: the bytes of the records in the current half.

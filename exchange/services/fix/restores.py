@@ -1,4 +1,4 @@
-"""Tells offline sessions that the log went back under rules that record no fork.
+"""Notify offline FIX sessions that the log went back under rules that record no fork.
 
 A session's position is a bare sequence number, which such a log issues again. So the gateway keeps
 a position with its log time.
@@ -21,7 +21,7 @@ LOOK_S = 0.5
 
 
 class RestoreWatch:
-    """One shard's."""
+    """Detects that a shard's log was restored without a fork, and marks all FIX sessions."""
 
     def __init__(self, ctx: Context[Any], shard: Shard, store: SessionStore) -> None:
         self._ctx, self._shard, self._store = ctx, shard, store

@@ -16,7 +16,10 @@ _EXAMPLES = "'08:00-17:30', 'Mon-Fri 08:00-17:30 Europe/London' or 'Sun 17:00-Fr
 
 
 class Schedule:
-    """A parsed schedule. Raises ValueError."""
+    """A FIX session schedule: the daily or weekly window in which logons are allowed.
+
+    Raises ValueError for a text that it cannot parse.
+    """
 
     def __init__(self, text: str) -> None:
         found = _FORM.fullmatch(" ".join(text.replace("\N{EN DASH}", "-").split()))

@@ -1,4 +1,4 @@
-"""The `fix` service."""
+"""Start-up and configuration review of the `fix` service, the FIX gateway."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""FixService, behind `exctl fix`."""
+"""The gRPC FixService behind `exctl fix`, with which operators administer FIX sessions."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ REASON_MAX = 200
 
 
 class FixServicer:
-    """Answers FixService."""
+    """gRPC servicer that lists, resets and disconnects FIX sessions, and reads their logs."""
 
     def __init__(self, gateway: Gateway) -> None:
         self._store = gateway.store
@@ -27,7 +27,6 @@ class FixServicer:
     async def ListFixSessions(
         self, request: pb.ListFixSessionsRequest, call: Call
     ) -> pb.ListFixSessionsResponse:
-        """All sessions."""
         return pb.ListFixSessionsResponse(sessions=map(self._shown, self._store.sessions()))
 
     async def ResetFixSession(

@@ -1,4 +1,4 @@
-"""Durable sessions in SQLite or PostgreSQL.
+"""The FIX session store: sequence numbers and messages in SQLite or PostgreSQL.
 
 One transaction holds a session's sequence numbers, its messages, the requests that still await an
 answer, and its position in the execution stream. So a report is either stored under a sequence
@@ -84,17 +84,17 @@ MIGRATIONS = [_v1]
 
 
 class TakenOverError(Exception):
-    """Another gateway has opened the session since this one did."""
+    """A FIX session cannot commit, because another gateway has opened it since this one did."""
 
 
 class Cursor(Protocol):
-    """A position that several sessions share."""
+    """A position in the execution stream that several FIX sessions share."""
 
     seq: int
 
 
 class SessionStore:
-    """All sessions.
+    """The SQL store of all FIX sessions: their sequence numbers, messages and notes.
 
     Attributes:
         on_problem: gets the reason of a database failure, and "" at the next commit.
@@ -127,7 +127,6 @@ class SessionStore:
         self._connection: sa.PoolProxiedConnection | None = None
 
     def close(self) -> None:
-        """Disconnect."""
         self._disconnect()
 
     def set_fsync(self, *, fsync: bool) -> None:
@@ -146,7 +145,7 @@ class SessionStore:
 
     @contextmanager
     def transaction(self) -> Iterator[None]:
-        """A context for `execute`."""
+        """Run the enclosed calls of `execute` as one transaction."""
         began = self._begin()
         self._lock.acquire()
         try:
@@ -387,7 +386,10 @@ class SessionStore:
 
 
 class Notes(dict[int, Any]):
-    """Application state of one topic. Changes made by `put` are committed with the journal."""
+    """A FIX session's stored key-value state of one topic, such as its orders' terms.
+
+    Changes made by `put` are committed with the journal.
+    """
 
     def __init__(self, topic: str, changes: dict[tuple[str, int], Any]) -> None:
         self._topic = topic
@@ -403,7 +405,7 @@ class Notes(dict[int, Any]):
 
 
 class StoredJournal:
-    """The journal of one session.
+    """One FIX session's durable state: sequence numbers, messages and unanswered requests.
 
     Attributes:
         event_seq: the `position` of the home shard.

@@ -1,4 +1,4 @@
-"""Messages that were written for FIX 4.4, converted to FIX 4.2.
+"""Convert outgoing messages from FIX 4.4 to FIX 4.2.
 
 FIX 4.2 has no ExecType for a trade, a bust, a correction or a status. It says those with
 ExecTransType (20), as in its order state change matrices (appendix D).

@@ -49,7 +49,10 @@ _FIFTH_LETTER = re.compile("[A-Z]{4}[MNOPW]")
 
 
 class Kind(NamedTuple):
-    """The values that fit an asset class. The gateway itself sends the first SecurityType."""
+    """The FIX SecurityType, CFI and Product codes that fit an asset class.
+
+    The gateway itself sends the first SecurityType.
+    """
 
     security_types: tuple[str, ...]
     cfi_categories: str
@@ -94,7 +97,10 @@ def entry_blocks(message: Message, first: int, ignored: frozenset[int]) -> list[
 
 
 class Listings:
-    """Shared by all sessions."""
+    """Resolves FIX Instrument blocks to listed instruments, and describes those in FIX fields.
+
+    All sessions share one.
+    """
 
     def __init__(self, ctx: Context[Any]) -> None:
         self._ctx = ctx

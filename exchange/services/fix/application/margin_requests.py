@@ -36,12 +36,14 @@ _SIDES = {
 
 
 class MarginRequests(Desk):
-    """See the module docstring. The exchange applies a request once, by its id."""
+    """Handles FIX requests that set leverage or position mode, or move margin.
+
+    The exchange applies a request once, by its id.
+    """
 
     permissions = dict.fromkeys(_ID_TAGS, Permission.ORDER_SESSION)
 
     async def handle(self, message: Message) -> None:
-        """Carry out a request."""
         peer, kind = self.peer, message[35]
         check_age(message, peer.config)
         for tag in _NOT_APPLIED[kind]:

@@ -54,7 +54,7 @@ Entries = dict[Key, tuple[int, int, int]]
 
 
 class MarketData(Desk):
-    """See the module docstring."""
+    """Answers FIX MarketDataRequests with snapshots and incremental refreshes."""
 
     permissions = dict.fromkeys("V", Permission.PUBLIC)
 
@@ -90,7 +90,7 @@ class MarketData(Desk):
                 text = f"MDEntryType (269) {min(special)} is for perpetuals, not for {each.symbol}"
                 peer.send("Y", (262, name), (281, 8), (58, text))
                 return
-        views = [_View(peer, message, each) for each in dict.fromkeys(instruments)]
+        views = [_InstrumentView(peer, message, each) for each in dict.fromkeys(instruments)]
         if message[263] == "1":
             peer.subscribe(self, message, name, lambda: _follow(views), len(views))
             return
@@ -103,14 +103,14 @@ class MarketData(Desk):
         self.peer.send("Y", (262, message[262]), (281, code), (58, error))
 
 
-async def _follow(views: list[_View]) -> None:
+async def _follow(views: list[_InstrumentView]) -> None:
     async with TaskGroup() as tasks:
         for view in views:
             tasks.create_task(view.follow(tasks))
 
 
-class _View:
-    """What one request sees of one instrument."""
+class _InstrumentView:
+    """The book, trades and statistics of one instrument, as sent for one MarketDataRequest."""
 
     def __init__(self, peer: Peer, request: Message, instrument: Instrument) -> None:
         self._peer = peer
@@ -171,7 +171,7 @@ class _View:
                 await self._peer.connection.writable.wait()
 
     async def _follow_orders(self, tasks: TaskGroup) -> None:
-        """A new snapshot of the service, as after a failover, is sent as one too."""
+        """Follow the book by order. The service's new snapshot after a failover is sent as one."""
         is_first, is_loading = True, False
         async with self._peer.client.watch_book_orders(self._symbol) as messages:
             async for message in messages:
@@ -305,7 +305,7 @@ class _View:
 
 
 def _statistics(statistics: MarketStatistics, wanted: set[str]) -> Entries:
-    """The day's prices exist from its first trade on."""
+    """The requested statistics as entries. The day's prices exist from its first trade on."""
     day = statistics.day
     prices = {kind: getattr(day, name) for kind, name in _DAY_PRICES.items() if day.trade_count}
     prices[PREVIOUS_CLOSE] = statistics.previous_close

@@ -10,7 +10,10 @@ from exchange.services.runtime.peers.margin_feed import MarginFeed
 
 
 async def send_news(peer: Peer) -> None:
-    """Send those in force, then each new one. Every logon does so, so none needs a resend."""
+    """Send the announcements in force, then each new one.
+
+    Every logon does so, so none needs a resend.
+    """
     sent: list[Announcement] = []
     await peer.connection.logged_on.wait()
     async for found in watch_announcements(peer.ctx):

@@ -1,4 +1,4 @@
-"""Orders with a TargetStrategy (847) or ExDestination (100) SMART, for the algos service."""
+"""FIX algo parent orders: those with a TargetStrategy (847) or ExDestination (100) SMART."""
 
 from __future__ import annotations
 
@@ -53,7 +53,10 @@ _STATUSES = {"paused": "9", "canceling": "6", **_ENDS}
 
 
 class ParentOrders(Desk):
-    """Keeps a note per parent: its ClOrdIDs, and the state that was last reported."""
+    """Handles a FIX session's algo parent orders, which the algos service executes.
+
+    It stores a note per parent: its ClOrdIDs, and the state that was last reported.
+    """
 
     permissions = dict.fromkeys("DFG", Permission.ORDER_SESSION) | {"H": Permission.MEMBER_READ}
 
@@ -72,7 +75,7 @@ class ParentOrders(Desk):
         return is_new or bool(self._notes and self._find(message))
 
     async def handle(self, message: Message) -> None:
-        """Submit, amend, pause, cancel or report."""
+        """Submit, amend, pause or cancel a parent order, or report its status."""
         async with self._turn:
             key, kind = self._find(message), message[35]
             if not key:
@@ -200,7 +203,7 @@ class ParentOrders(Desk):
         return parent
 
     async def _call(self, method: str, request: object) -> Any:
-        """Once a command may have arrived, wait for its real answer."""
+        """Call the algos service. Once a command may have arrived, retry until it is answered."""
         is_unknown = False
         while True:
             try:
@@ -298,7 +301,7 @@ def _digest(text: str) -> str:
 
 
 def _value(parent: pb.ParentOrder) -> Fraction:
-    """Of its fills. A note or an answer of 0.2.0 has only the rounded average."""
+    """The value of a parent's fills. A note or an answer of 0.2.0 has only the rounded average."""
     if parent.filled_value:
         return Fraction(parent.filled_value)
     return Fraction(parent.avg_price or 0) * Fraction(parent.filled_qty)

@@ -1,4 +1,4 @@
-"""The perpetuals' terms and prices, which all sessions share.
+"""Perpetual futures in FIX: a cache of their terms and prices, and the fields that show them.
 
 FIX has no tags for funding or leverage, and a validating client rejects user-defined ones. So
 those go into Text (58) as NAME=VALUE pairs.
@@ -23,7 +23,10 @@ ENTRY_TYPES = INDEX, MARK, OPEN_INTEREST = "3", "6", "C"
 
 
 class Perpetuals:
-    """One request to a shard serves all who wait for it."""
+    """The FIX gateway's cache of the terms and prices of perpetual futures.
+
+    All sessions share it, and one request to a shard serves all who wait for it.
+    """
 
     def __init__(self, ctx: Context[Any]) -> None:
         self._ctx = ctx
@@ -31,7 +34,10 @@ class Perpetuals:
         self._locks = defaultdict[Shard, asyncio.Lock](asyncio.Lock)
 
     async def of(self, instrument: Instrument, since: float) -> Perpetual | None:
-        """As of a monotonic time or later; None for any other instrument. Raises ClientError."""
+        """A perpetual's data as of the monotonic time `since` or later. Raises ClientError.
+
+        Returns None for any other instrument.
+        """
         if not is_undated_future(instrument):
             return None
         symbol = self._ctx.directory.symbol(instrument.instrument_id)
@@ -44,17 +50,17 @@ class Perpetuals:
 
 
 def is_undated_future(instrument: Instrument) -> bool:
-    """Whether it can be a perpetual."""
+    """Whether an instrument is a future without an expiry, and so can be a perpetual."""
     return instrument.asset_class == AssetClass.FUTURE and not instrument.expiry_ts_ns
 
 
 def pairs(**values: object) -> str:
-    """The values that are not empty, for Text (58)."""
+    """Format the values that are not empty as NAME=VALUE pairs, for Text (58)."""
     return " ".join(f"{name}={value}" for name, value in values.items() if value)
 
 
 def terms_text(perpetual: Perpetual) -> str:
-    """For a security's definition."""
+    """A perpetual's funding and margin terms, as the Text (58) of its security definition."""
     terms = perpetual.terms
     tiers = (f"{x.notional_cap}:{x.max_leverage}:{x.maintenance_rate}" for x in terms.tiers)
     return pairs(
@@ -66,7 +72,7 @@ def terms_text(perpetual: Perpetual) -> str:
 
 
 def market_entries(perpetual: Perpetual) -> dict[str, list[Field]]:
-    """By MDEntryType. A stale index has no entry."""
+    """A perpetual's market data entries, by MDEntryType. A stale index has no entry."""
     found: dict[str, list[Field]] = {}
     if not perpetual.is_stale:
         found[INDEX] = [(270, perpetual.index_price)]

@@ -30,7 +30,7 @@ def holder(peer: Peer, request: Message) -> list[Field]:
 
 
 class Positions(Desk):
-    """See the module docstring."""
+    """Answers a FIX RequestForPositions with an account's positions in perpetuals."""
 
     permissions = dict.fromkeys(["AN"], Permission.MEMBER_READ)
 

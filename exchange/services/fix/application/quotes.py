@@ -31,7 +31,7 @@ _SIDES = (("B", api.SIDE_BUY, 132, 134, 293), ("S", api.SIDE_SELL, 133, 135, 294
 
 
 class QuoteRequest:
-    """One request on its way.
+    """A FIX MassQuote or QuoteCancel in flight: its commands and their results so far.
 
     Attributes:
         open: the entry behind each client order id that awaits its result. The ids follow from the

@@ -32,7 +32,7 @@ _STATUS: dict[int, tuple[int, int]] = {
 
 
 class ReferenceData(Desk):
-    """See the module docstring."""
+    """Answers FIX requests for security lists, definitions and status, and session status."""
 
     permissions = dict.fromkeys("xceg", Permission.PUBLIC)
 

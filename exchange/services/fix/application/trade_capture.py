@@ -48,12 +48,12 @@ _PAGE_ROWS = 500
 
 
 class TradeCapture(Desk):
-    """See the module docstring."""
+    """Answers FIX TradeCaptureReportRequests with the member's past and live trades."""
 
     permissions = dict.fromkeys(("AD",), Permission.MEMBER_READ)
 
     async def handle(self, message: Message) -> None:
-        """Start or end a request."""
+        """Start or end a trade capture snapshot or subscription."""
         if message.get(263) == "2":
             self.peer.unsubscribe(message, message[568])
             self._acknowledge(message, _COMPLETED)

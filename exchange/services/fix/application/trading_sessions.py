@@ -16,7 +16,7 @@ from exchange.services.fix.field_tables import AFTER_HOURS, SESSION_TAG
 
 
 def new_order(peer: Peer, message: Message, instrument: Instrument) -> PlainOrder | pb.NewOrder:
-    """`commands.new_order`, with the order's sessions. Raises RefusalError."""
+    """Translate a NewOrderSingle, with its opt-in to extended hours. Raises RefusalError."""
     order = commands.new_order(message, instrument, peer.listings)
     if SESSION_TAG in message and AFTER_HOURS in _sessions(peer, message):
         order = order_message(order)

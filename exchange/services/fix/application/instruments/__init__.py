@@ -1,0 +1,1 @@
+"""Instruments in FIX: resolving Instrument blocks, and the terms and prices of perpetuals."""

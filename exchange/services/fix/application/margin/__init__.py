@@ -1,0 +1,1 @@
+"""FIX handlers for perpetuals accounts: position reports, leverage and margin transfers."""

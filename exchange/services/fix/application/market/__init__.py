@@ -1,0 +1,1 @@
+"""FIX handlers for market data, reference data and news."""
