@@ -539,8 +539,8 @@ _NOT_WRITTEN = (
 def _native_writer(exec_type: int, flags: int, is_fix44: bool) -> Writer | None:  # noqa: FBT001 - a cache key
     """Build the native writer for one kind of report, or return None if there is none.
 
-    Its table must give the bytes that `Reporter.report` writes in Python. The writer's arguments
-    0 and 1 are the symbol and the encoded parties.
+    Its table must give the bytes that `Reporter.report` writes in Python.
+    The writer's arguments 0 and 1 are the symbol and the encoded parties.
     """
     tail: list[Step] = []
     if exec_type == api.EXEC_TYPE_NEW:

@@ -175,7 +175,8 @@ def test_generated_reports(both, rounds):
             is_fix44=is_fix44,
         )
         peer.parties = partial(Peer.parties, peer)
-        native[type(report), report.exec_type] += bool(reports.Reporter(peer)._native_body(report))  # noqa: SLF001
+        native_body = reports.Reporter(peer)._native_body(report)  # noqa: SLF001
+        native[type(report), report.exec_type] += bool(native_body)
         reports.Reporter(peer).report(report)
         return sent
 
