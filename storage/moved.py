@@ -148,6 +148,15 @@ GROUPED = {
         "certificate_expiry certificate_files client_certificate listener_tls revocation_lists "
         "revocations served_certificates tls_context"
     ),
+    "exchange.services.fix.application.execution_reports": (
+        "mass_cancel_parts rejects report_pages trade_capture"
+    ),
+    "exchange.services.fix.application.fields": "field_policy fix42 parties staleness values",
+    "exchange.services.fix.application.instruments": "listings perpetuals",
+    "exchange.services.fix.application.margin": "margin_requests positions",
+    "exchange.services.fix.application.market": "market_data news reference_data",
+    "exchange.services.fix.application.orders": "order_entry order_status parent_orders",
+    "exchange.services.fix.application.translation": "commands quotes",
     "exchange.services.runtime.access": (
         "access_events approvals authentication grpc_host listeners revoked_certificates"
     ),
@@ -169,6 +178,25 @@ GROUPED = {
 
 _NAMESPACES = "exchange.model.store.namespaces"
 MOVED = {
+    "exchange.services.fix.application.conversions": (
+        "exchange.services.fix.application.translation.order_conversions"
+    ),
+    "exchange.services.fix.application.executions": (
+        "exchange.services.fix.application.execution_reports.tracker"
+    ),
+    "exchange.services.fix.application.lane": (
+        "exchange.services.fix.application.orders.shard_sender"
+    ),
+    "exchange.services.fix.application.member_reports": (
+        "exchange.services.fix.application.execution_reports.shared_feeds"
+    ),
+    "exchange.services.fix.application.naming": (
+        "exchange.services.fix.application.translation.order_ids"
+    ),
+    "exchange.services.fix.application.reports": (
+        "exchange.services.fix.application.execution_reports.report_writer"
+    ),
+    "exchange.services.fix.changes": ".session_commits",
     "chaos.rig.relay:CHUNKS_IN_FLIGHT CHUNK_BYTES LOOPBACK": "exchange.tcp_relay",
     "cli.certify.relay": ".proxy",
     "cli.certify.wire": ".packet_decoders",

@@ -401,6 +401,48 @@ RENAMED: dict[str, str] = {
     "exchange.services.consolidator.market": "Market:ConsolidatedBook",
     "exchange.services.consolidator.sources": "Source:SourceBook Tape:ConsolidatedTape",
     "exchange.services.consolidator.supply": "Seen:ReferenceObservation Supplier:IndexSupplier",
+    "exchange.services.fix.application.commands": "target:target_order_ids",
+    "exchange.services.fix.application.conversions": (
+        "conversion:conversion_terms converted:apply_conversion"
+    ),
+    "exchange.services.fix.application.dispatcher": "Dispatcher:FixRequestDispatcher",
+    "exchange.services.fix.application.executions": "Executions:ExecutionTracker",
+    "exchange.services.fix.application.lane": "Entry:RequestAndCommand Lane:ShardOrderSender",
+    "exchange.services.fix.application.listings": "Kind:AssetClassCodes Listings:ListingResolver",
+    "exchange.services.fix.application.margin_requests": "MarginRequests:MarginRequestHandler",
+    "exchange.services.fix.application.market_data": "MarketData:MarketDataHandler",
+    "exchange.services.fix.application.mass_cancel_parts": "Part:MassCancelPart",
+    "exchange.services.fix.application.member_reports": (
+        "Feed:SharedReportFeed Follower:FeedSubscription Index:ReportReaderIndex "
+        "Member:MemberFeeds MemberReports:MemberFeedRegistry Reader:ReportReader"
+    ),
+    "exchange.services.fix.application.naming": (
+        "Form:CommandForm Naming:OrderIdScheme identity:fix_order_id"
+    ),
+    "exchange.services.fix.application.order_entry": "OrderEntry:FixOrderEntry",
+    "exchange.services.fix.application.order_status": "OrderStatus:OrderStatusHandler",
+    "exchange.services.fix.application.parent_orders": "ParentOrders:ParentOrderHandler",
+    "exchange.services.fix.application.parties": (
+        "Echo:PartyFields echo:decode_parties tags_of:encode_order_tags"
+    ),
+    "exchange.services.fix.application.peer": "Desk:FixRequestHandler Login:FixLogin Peer:FixPeer",
+    "exchange.services.fix.application.perpetuals": "Perpetuals:PerpetualCache",
+    "exchange.services.fix.application.positions": "Positions:PositionReportHandler",
+    "exchange.services.fix.application.reference_data": "ReferenceData:ReferenceDataHandler",
+    "exchange.services.fix.application.rejects": (
+        "gateway_id:new_report_id no_order:missing_order_fields"
+    ),
+    "exchange.services.fix.application.report_pages": "Row:ReportRow Stretch:ReportStretch",
+    "exchange.services.fix.application.reports": (
+        "Adjustment:OrderAdjustment Reporter:ExecutionReportWriter"
+    ),
+    "exchange.services.fix.application.trade_capture": "TradeCapture:TradeCaptureHandler",
+    "exchange.services.fix.changes": "Change:SessionCommit Rows:TransactionRows",
+    "exchange.services.fix.gateway": "Gateway:FixGateway",
+    "exchange.services.fix.schedule": "Schedule:FixSessionSchedule",
+    "exchange.services.fix.store": (
+        "Cursor:SharedStreamPosition Notes:SessionNotes Rows:TransactionRows"
+    ),
     "exchange.services.funding.accounts": (
         "Owner:PaymentAccount bring_home:gather_on_home_shard "
         "require_no_hold:require_no_credential_hold require_open:require_payments_allowed"

@@ -21,7 +21,10 @@ from exchange.api.v1.order_service_pb2 import NewOrder
 from exchange.model.enums import OrderFlag
 from exchange.model.reject import TEXT, RejectReason
 from exchange.protocols.gateway_link.commands import PlainOrder
-from exchange.services.fix.application.lane import Entry, Lane
+from exchange.services.fix.application.orders.shard_sender import (
+    RequestAndCommand,
+    ShardOrderSender,
+)
 from exchange.services.web import app
 from exchange.services.web.binance.errors import NO_PRICE, binance_error
 from exchange.services.web.market.order_entry import REJECT_STATUSES, OrderEntry, Rejection
@@ -134,7 +137,7 @@ class InjectedFaults:
             (app, "application", self._application(app.application)),
             (OrderEntry, "send", self._web_order(OrderEntry.send)),
             (OrderEntry, "send_list", self._web_order(OrderEntry.send_list)),
-            (Lane, "put", self._fix_order(Lane.put)),
+            (ShardOrderSender, "put", self._fix_order(ShardOrderSender.put)),
             (WebSocketPeer, "requests", self._socket_requests(WebSocketPeer.requests)),
             (WebSocketPeer, "send", self._socket_answer(WebSocketPeer.send)),
             *self.clock.hooks(),
@@ -272,8 +275,8 @@ class InjectedFaults:
 
         return faulty
 
-    def _fix_order(self, put: Callable[[Lane, Entry], int]) -> object:
-        def faulty(lane: Lane, entry: Entry) -> int:
+    def _fix_order(self, put: Callable[[ShardOrderSender, RequestAndCommand], int]) -> object:
+        def faulty(lane: ShardOrderSender, entry: RequestAndCommand) -> int:
             kind, name = entry[0][_MSG_TYPE], entry[0].get(_CL_ORD_ID, "")
             fault = self._for_order(name) if kind == "D" else None
             if kind in {"F", "G"} and (fault := self._for_change()):

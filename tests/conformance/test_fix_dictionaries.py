@@ -22,14 +22,15 @@ from exchange.model.market.instrument import Instrument, OptionTerms
 from exchange.protocols.fix.codec import FIX42, FIX44, FIXT11, fields, frame, parse
 from exchange.protocols.fix.validation import HEADER
 from exchange.protocols.gateway_link.conversions import order_message
-from exchange.services.fix.application import commands, parties, staleness
-from exchange.services.fix.application.executions import live_order
-from exchange.services.fix.application.field_policy import FieldPolicy
-from exchange.services.fix.application.listings import Listings
-from exchange.services.fix.application.naming import stated_order_id
-from exchange.services.fix.application.peer import Peer
-from exchange.services.fix.application.quotes import QuoteRequest
-from exchange.services.fix.application.values import RefusalError
+from exchange.services.fix.application.execution_reports.tracker import live_order
+from exchange.services.fix.application.fields import parties, staleness
+from exchange.services.fix.application.fields.field_policy import FieldPolicy
+from exchange.services.fix.application.fields.values import RefusalError
+from exchange.services.fix.application.instruments.listings import ListingResolver
+from exchange.services.fix.application.peer import FixPeer
+from exchange.services.fix.application.translation import commands
+from exchange.services.fix.application.translation.order_ids import stated_order_id
+from exchange.services.fix.application.translation.quotes import QuoteRequest
 from exchange.services.fix.config import Config
 from exchange.services.fix.field_tables import (
     APPLIED,
@@ -96,7 +97,7 @@ def dictionary(name):
     }
 
 
-class Session(Peer):
+class Session(FixPeer):
     """The part of a strict session that reads requests, for a share and a call on it."""
 
     def __init__(self):
@@ -109,7 +110,7 @@ class Session(Peer):
             directory._put_instrument(listing)  # noqa: SLF001 - no engine is needed
         self.config = Config(strict_fields=True, check_transact_time=True)
         self.ctx = SimpleNamespace(config=self.config, directory=directory, shards=[], sync=synced)
-        self.listings, self.policy = Listings(self.ctx), FieldPolicy((), is_strict=True)
+        self.listings, self.policy = ListingResolver(self.ctx), FieldPolicy((), is_strict=True)
 
     async def outcome(self, version, kind, *more):
         text = "|".join(filter(None, (f"35={kind}|52=20210101-00:00:00", REQUESTS[kind], *more)))
@@ -138,7 +139,7 @@ class Session(Peer):
         new = order_message(commands.new_order(message, instrument, self.listings))
         if kind == "D":
             kept = parties.kept_tags((), routing=False, is_fix42=message[8] == FIX42)
-            return new, parties.tags_of(message, kept)
+            return new, parties.encode_order_tags(message, kept)
         now = api.Order(symbol="ABC", side=1, ord_type=2, time_in_force=DAY, order_id=1)
         return commands.replace(message, new, live_order(now), now), named
 

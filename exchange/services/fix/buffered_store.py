@@ -19,8 +19,8 @@ import sqlalchemy as sa
 from msgspec import msgpack
 
 from exchange.errors import OperatorFault
-from exchange.services.fix.changes import Change
 from exchange.services.fix.redo_log import FILE_BYTES, RedoLog, find_loss, read_records, set_aside
+from exchange.services.fix.session_commits import SessionCommit
 from exchange.services.fix.store import SessionStore, StoredJournal, TakenOverError
 from exchange.services.runtime.state.commit_count import CommitCount
 from exchange.services.runtime.state.store_errors import StoreUnavailable
@@ -31,7 +31,7 @@ APPLY_AFTER_S = 1.0
 APPLY_AFTER_BYTES = 1 << 20
 
 _encode = msgpack.Encoder().encode
-_decode = msgpack.Decoder(list[Change]).decode
+_decode = msgpack.Decoder(list[SessionCommit]).decode
 
 
 def refuse_unapplied(directory: Path) -> None:
@@ -62,7 +62,7 @@ class BufferedStore(SessionStore):
     ) -> None:
         super().__init__(engine, fsync=fsync, timeout_s=timeout_s, commits=commits)
         self._newest = commits.buffered if commits else [0]
-        self._pending: list[Change] = []
+        self._pending: list[SessionCommit] = []
         self._revisions: dict[str, int] = {}
         self._applied_revisions: dict[str, int] = {}
         self._logged = self._applied = self._logged_at_switch = 0  # counts of changes
@@ -165,13 +165,13 @@ class BufferedStore(SessionStore):
         self.settle()
         self._checkpoint()
 
-    def _save_directly(self, changes: list[Change]) -> None:
+    def _save_directly(self, changes: list[SessionCommit]) -> None:
         self.settle()
         self._apply(changes)
         for one in changes:
             self._revisions[one.comp_id] = self._applied_revisions[one.comp_id] = one.revision
 
-    def _save(self, changes: list[Change]) -> None:
+    def _save(self, changes: list[SessionCommit]) -> None:
         revisions, redo = self._revisions, self._redo
         for change in changes:
             if revisions.get(change.comp_id) != change.base:

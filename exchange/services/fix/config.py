@@ -10,7 +10,7 @@ from exchange.protocols.fix.acceptor import COMP_ID
 from exchange.schedule.faults import TimeFault
 from exchange.schedule.moments import zone_of
 from exchange.services.fix.field_tables import check_settings
-from exchange.services.fix.schedule import Schedule
+from exchange.services.fix.schedule import FixSessionSchedule
 
 Positive = Annotated[int, msgspec.Meta(gt=0)]
 Age = Annotated[float, msgspec.Meta(gt=0, le=300)]
@@ -58,7 +58,7 @@ class SessionConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     def __post_init__(self) -> None:
         if self.schedule:
-            Schedule(self.schedule)
+            FixSessionSchedule(self.schedule)
         check_settings(self.ignore_tags or (), self.echo_tags or ())
 
 
@@ -142,7 +142,7 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     def __post_init__(self) -> None:
         if self.schedule:
-            Schedule(self.schedule)
+            FixSessionSchedule(self.schedule)
         for name in (self.comp_id, *self.sessions):
             if not COMP_ID.fullmatch(name):
                 raise ValueError(f"CompID {name!r} must be 1 to 64 printable ASCII characters")

@@ -16,12 +16,12 @@ from exchange.protocols.fix.codec import FixMessage, whole_number
 from exchange.protocols.fix.connection import FixConnection
 from exchange.protocols.fix.session import FixSession
 from exchange.protocols.fix.validation import TagTolerance
-from exchange.services.fix.application.dispatcher import Dispatcher
-from exchange.services.fix.application.listings import Listings
-from exchange.services.fix.application.member_reports import MemberReports
-from exchange.services.fix.application.peer import Login, Peer, newest_seq
+from exchange.services.fix.application.dispatcher import FixRequestDispatcher
+from exchange.services.fix.application.execution_reports.shared_feeds import MemberFeedRegistry
+from exchange.services.fix.application.instruments.listings import ListingResolver
+from exchange.services.fix.application.peer import FixLogin, FixPeer, newest_seq
 from exchange.services.fix.config import Config, SessionConfig
-from exchange.services.fix.schedule import Schedule
+from exchange.services.fix.schedule import FixSessionSchedule
 from exchange.services.fix.store import OUTDATED, TOO_LOW, SessionStore, StoredJournal
 from exchange.services.runtime import Context, Permission, Principal, Shard, require
 from exchange.services.runtime.peers.margin_feed import MarginFeed
@@ -31,7 +31,7 @@ STAFF = "staff:"
 """Prefixed to a member's name to form the owner of a staff drop copy. No member has such a name."""
 
 
-class Gateway:
+class FixGateway:
     """The FIX gateway: admits logons, opens their stored sessions and starts their applications.
 
     The acceptor calls `authenticate`, `journal` and `application` for each Logon, in that order.
@@ -48,14 +48,14 @@ class Gateway:
             commit=store.commit,
             tolerance=self._tolerance,
         )
-        self._listings = Listings(ctx)
-        self._members = MemberReports(ctx)
+        self._listings = ListingResolver(ctx)
+        self._members = MemberFeedRegistry(ctx)
         self._margins = MarginFeed(ctx)
         sessions = Gauge("lockstep_fix_sessions", "FIX sessions logged on.", registry=ctx.metrics)
         sessions.set_function(lambda: len(self.acceptor.connections))
         self._logons = Counter("lockstep_fix_logons", "FIX logons admitted.", registry=ctx.metrics)
 
-    async def authenticate(self, logon: FixMessage, connection: FixConnection) -> Login:
+    async def authenticate(self, logon: FixMessage, connection: FixConnection) -> FixLogin:
         """Check a Logon's credentials and the session's schedule. Raises LogonRefusedError."""
         ctx = self._ctx
         try:
@@ -71,10 +71,10 @@ class Gateway:
         schedule = settings.schedule or ctx.config.schedule
         window = None
         if schedule:
-            window = Schedule(schedule).window(time.time())
+            window = FixSessionSchedule(schedule).window(time.time())
             if window is None:
                 raise self._logon_error(logon, f"the session is closed; its schedule is {schedule}")
-        return Login(
+        return FixLogin(
             principal,
             event_seqs,
             window,
@@ -83,7 +83,7 @@ class Gateway:
             copied_member=copied_member,
         )
 
-    def journal(self, user: Login, logon: FixMessage) -> StoredJournal:
+    def journal(self, user: FixLogin, logon: FixMessage) -> StoredJournal:
         """Open the session, claiming its SenderCompID at first use. Raises LogonRefusedError."""
         comp_id = logon[49]
         begin_string = logon[8]
@@ -122,12 +122,12 @@ class Gateway:
         return journal
 
     def application(
-        self, user: Login, session: FixSession, connection: FixConnection
-    ) -> Dispatcher:
+        self, user: FixLogin, session: FixSession, connection: FixConnection
+    ) -> FixRequestDispatcher:
         """Create the dispatcher that handles an admitted session's application messages."""
         journal = cast("StoredJournal", session.journal)
-        peer = Peer(self._ctx, user, session, connection, journal, listings=self._listings)
-        return Dispatcher(peer, self._members, self._margins)
+        peer = FixPeer(self._ctx, user, session, connection, journal, listings=self._listings)
+        return FixRequestDispatcher(peer, self._members, self._margins)
 
     async def prune(self) -> None:
         """Delete stored messages older than `keep_days`, for as long as the service runs."""
@@ -221,7 +221,7 @@ class Gateway:
         return ""
 
 
-def _is_first_logon_of_window(journal: StoredJournal, login: Login) -> bool:
+def _is_first_logon_of_window(journal: StoredJournal, login: FixLogin) -> bool:
     """Whether the sequence numbers were last reset before the schedule's current window began."""
     if login.window is None:
         return False

@@ -15,7 +15,7 @@ _FORM = re.compile(
 _EXAMPLES = "'08:00-17:30', 'Mon-Fri 08:00-17:30 Europe/London' or 'Sun 17:00-Fri 17:00 UTC'"
 
 
-class Schedule:
+class FixSessionSchedule:
     """A FIX session schedule: the daily or weekly window in which logons are allowed.
 
     Raises ValueError for a text that it cannot parse.

@@ -18,7 +18,7 @@ async def run(ctx: Context[Config]) -> None:
     """Accept FIX sessions until cancelled."""
     from exchange.api.v1.fix_service_pb2 import DESCRIPTOR
     from exchange.services.fix.buffered_store import BufferedStore, refuse_unapplied
-    from exchange.services.fix.gateway import Gateway
+    from exchange.services.fix.gateway import FixGateway
     from exchange.services.fix.restores import RestoreWatch
     from exchange.services.fix.servicer import FixServicer
     from exchange.services.fix.store import MIGRATIONS, SessionStore
@@ -51,7 +51,7 @@ async def run(ctx: Context[Config]) -> None:
             await database.write(lambda db: database.save_mark(db, BEHIND, 0))
             marker.unlink(missing_ok=True)
             fsync_directory(ctx.data_dir)
-        gateway = Gateway(ctx, store)
+        gateway = FixGateway(ctx, store)
         for shard in ctx.shards:
             watch = RestoreWatch(ctx, shard, store)
             await shard.if_up(watch.check())

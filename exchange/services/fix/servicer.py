@@ -10,7 +10,7 @@ from exchange.errors import ClientFault
 from exchange.protocols.fix.acceptor import COMP_ID
 from exchange.protocols.fix.codec import SOH
 from exchange.rpc.call import Call
-from exchange.services.fix.gateway import Gateway
+from exchange.services.fix.gateway import FixGateway
 
 LOG_ENTRIES_MAX = 10_000
 LOG_BYTES_MAX = 3_000_000
@@ -20,7 +20,7 @@ REASON_MAX = 200
 class FixServicer:
     """gRPC servicer that lists, resets and disconnects FIX sessions, and reads their logs."""
 
-    def __init__(self, gateway: Gateway) -> None:
+    def __init__(self, gateway: FixGateway) -> None:
         self._store = gateway.store
         self._acceptor = gateway.acceptor
 

@@ -28,7 +28,13 @@ from alembic.operations import Operations
 from msgspec import msgpack
 
 from exchange.model.notation.decimals import INT64_MAX
-from exchange.services.fix.changes import Change, Entry, Rows, newest_first, rows_of
+from exchange.services.fix.session_commits import (
+    Entry,
+    SessionCommit,
+    TransactionRows,
+    newest_first,
+    rows_of,
+)
 from exchange.services.runtime.state.commit_count import CommitCount, is_missing_table
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 
@@ -87,7 +93,7 @@ class TakenOverError(Exception):
     """A FIX session cannot commit, because another gateway has opened it since this one did."""
 
 
-class Cursor(Protocol):
+class SharedStreamPosition(Protocol):
     """A position in the execution stream that several FIX sessions share."""
 
     seq: int
@@ -235,14 +241,14 @@ class SessionStore:
             journal.committed(changes[at])
         return {}
 
-    def _save(self, changes: list[Change]) -> None:
+    def _save(self, changes: list[SessionCommit]) -> None:
         self._apply(changes)
         self._written += len(changes)
         if self._written >= CHECKPOINT_AFTER:
             self._checkpoint_due.set()
 
-    def _apply(self, changes: list[Change]) -> None:
-        rows: Rows = rows_of(changes)
+    def _apply(self, changes: list[SessionCommit]) -> None:
+        rows: TransactionRows = rows_of(changes)
         many = self._execute_many
         with self.transaction():
             if len(rows.sessions) != many(
@@ -385,7 +391,7 @@ class SessionStore:
         return bool(old)
 
 
-class Notes(dict[int, Any]):
+class SessionNotes(dict[int, Any]):
     """A FIX session's stored key-value state of one topic, such as its orders' terms.
 
     Changes made by `put` are committed with the journal.
@@ -428,7 +434,7 @@ class StoredJournal:
         self._entries: list[Entry] = []
         self._changes: dict[tuple[str, int], Any] = {}
         self._positions = self.notes("positions")
-        self._cursors: dict[int, Cursor] = {}
+        self._cursors: dict[int, SharedStreamPosition] = {}
 
     def position(self, shard: int) -> int:
         """Reports up to this event of a shard have been given sequence numbers; 0 = unknown."""
@@ -436,7 +442,7 @@ class StoredJournal:
         cursor = self._cursors.get(shard)
         return own if cursor is None or cursor.seq < own else cursor.seq
 
-    def follow(self, shard: int, cursor: Cursor | None) -> None:
+    def follow(self, shard: int, cursor: SharedStreamPosition | None) -> None:
         """Let a shard's `position` move on with a cursor, or with None stop where it is."""
         self.advance(shard, self.position(shard))
         if cursor is None:
@@ -451,10 +457,10 @@ class StoredJournal:
         elif seq != self._positions.get(shard, 0):
             self._positions.put(shard, seq)
 
-    def notes(self, topic: str) -> Notes:
+    def notes(self, topic: str) -> SessionNotes:
         """Load the notes of a topic."""
         self._store.settle(self.comp_id)
-        notes = Notes(topic, self._changes)
+        notes = SessionNotes(topic, self._changes)
         sql = "SELECT id, value FROM fix_notes WHERE comp_id = ? AND topic = ?"
         for key, value in self._store.read(sql, self.comp_id, topic):
             notes[key] = msgpack.decode(value)
@@ -508,7 +514,7 @@ class StoredJournal:
         """Whether a commit is needed. A position alone is no reason for one."""
         return bool(self._entries or self._changes) or (self.next_in, self.next_out) != self._stored
 
-    def change(self, now_ns: int) -> Change:
+    def change(self, now_ns: int) -> SessionCommit:
         """What the store must write. Raises OverflowError for a number that no column holds."""
         for shard, cursor in self._cursors.items():
             if shard:
@@ -522,7 +528,7 @@ class StoredJournal:
                 bits |= abs(key)
         if bits > INT64_MAX:
             raise OverflowError(f"a number of FIX session {self.comp_id} exceeds 63 bits")
-        return Change(
+        return SessionCommit(
             self.comp_id,
             base,
             now_ns if now_ns > base else base + 1,
@@ -538,7 +544,7 @@ class StoredJournal:
             notes or (),
         )
 
-    def committed(self, change: Change) -> None:
+    def committed(self, change: SessionCommit) -> None:
         """The store has written a change."""
         self.revision = change.revision
         self._stored = (self.next_in, self.next_out)

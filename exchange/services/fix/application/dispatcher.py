@@ -11,19 +11,19 @@ from exchange.client import ClientError
 from exchange.errors import ClientFault
 from exchange.protocols.fix.codec import FixMessage
 from exchange.protocols.fix.tags import Tag
-from exchange.services.fix.application.margin_requests import MarginRequests
-from exchange.services.fix.application.market_data import MarketData
-from exchange.services.fix.application.member_reports import MemberReports
-from exchange.services.fix.application.news import send_margin_news, send_news
-from exchange.services.fix.application.order_entry import OrderEntry
-from exchange.services.fix.application.order_status import OrderStatus
-from exchange.services.fix.application.parent_orders import ParentOrders
-from exchange.services.fix.application.peer import Desk, Peer
-from exchange.services.fix.application.positions import Positions
-from exchange.services.fix.application.reference_data import ReferenceData
-from exchange.services.fix.application.staleness import age_of
-from exchange.services.fix.application.trade_capture import TradeCapture
-from exchange.services.fix.application.values import RefusalError
+from exchange.services.fix.application.execution_reports.shared_feeds import MemberFeedRegistry
+from exchange.services.fix.application.execution_reports.trade_capture import TradeCaptureHandler
+from exchange.services.fix.application.fields.staleness import age_of
+from exchange.services.fix.application.fields.values import RefusalError
+from exchange.services.fix.application.margin.margin_requests import MarginRequestHandler
+from exchange.services.fix.application.margin.positions import PositionReportHandler
+from exchange.services.fix.application.market.market_data import MarketDataHandler
+from exchange.services.fix.application.market.news import send_margin_news, send_news
+from exchange.services.fix.application.market.reference_data import ReferenceDataHandler
+from exchange.services.fix.application.orders.order_entry import FixOrderEntry
+from exchange.services.fix.application.orders.order_status import OrderStatusHandler
+from exchange.services.fix.application.orders.parent_orders import ParentOrderHandler
+from exchange.services.fix.application.peer import FixPeer, FixRequestHandler
 from exchange.services.runtime import Permission, require
 from exchange.services.runtime.peers.margin_feed import MarginFeed
 
@@ -40,22 +40,22 @@ _POSS_DUP = Tag.PossDupFlag.value
 _POSS_RESEND = 97
 
 
-class Dispatcher:
+class FixRequestDispatcher:
     """Routes one FIX session's requests to their handlers by MsgType, in order of arrival.
 
     It also checks the login's permission for each MsgType, and runs the session's background tasks.
     """
 
     def __init__(
-        self, peer: Peer, members: MemberReports, margins: MarginFeed | None = None
+        self, peer: FixPeer, members: MemberFeedRegistry, margins: MarginFeed | None = None
     ) -> None:
         self._peer = peer
         self._margins = margins
-        self._orders = OrderEntry(peer, members.of(peer.login))
-        self._parents = ParentOrders(peer, self._orders.naming)
+        self._orders = FixOrderEntry(peer, members.of(peer.login))
+        self._parents = ParentOrderHandler(peer, self._orders.naming)
         self._is_idle = False
         self._checks_transact_time = peer.config.check_transact_time
-        self._handlers: dict[str, list[Desk]] = {}  # by MsgType
+        self._handlers: dict[str, list[FixRequestHandler]] = {}  # by MsgType
         self._forbidden: dict[str, str] = {}  # the text of the reject, by MsgType
         self._queue: deque[FixMessage] = deque()
         self._queued_bytes = 0
@@ -64,16 +64,16 @@ class Dispatcher:
         for handler in (
             self._parents,
             self._orders,
-            OrderStatus(peer, self._orders),
-            TradeCapture(peer),
-            MarketData(peer),
-            ReferenceData(peer),
-            Positions(peer),
-            MarginRequests(peer),
+            OrderStatusHandler(peer, self._orders),
+            TradeCaptureHandler(peer),
+            MarketDataHandler(peer),
+            ReferenceDataHandler(peer),
+            PositionReportHandler(peer),
+            MarginRequestHandler(peer),
         ):
             self._register(handler)
 
-    def _register(self, handler: Desk) -> None:
+    def _register(self, handler: FixRequestHandler) -> None:
         login = self._peer.login
         for msg_type, permission in handler.permissions.items():
             self._handlers.setdefault(msg_type, []).append(handler)
@@ -101,7 +101,7 @@ class Dispatcher:
                 peer.session.business_reject(message, UNSUPPORTED_MESSAGE_TYPE, text)
             return
         age_s = 0.0
-        if msg_type in OrderEntry.permissions:
+        if msg_type in FixOrderEntry.permissions:
             may_be_old = (
                 self._checks_transact_time or _POSS_DUP in message or _POSS_RESEND in message
             )
@@ -133,7 +133,7 @@ class Dispatcher:
             self._refuse(self._orders, message, error)
             return True
 
-    def _refuse(self, handler: Desk, message: FixMessage, error: Exception) -> None:
+    def _refuse(self, handler: FixRequestHandler, message: FixMessage, error: Exception) -> None:
         if isinstance(error, RefusalError):
             handler.refuse(message, error)
         elif isinstance(error, ClientError):

@@ -20,11 +20,11 @@ from exchange.model.market.instrument import Instrument
 from exchange.protocols.fix.codec import FIX42, FIXT11, Field, FixMessage, fields, precise_timestamp
 from exchange.protocols.fix.connection import FixConnection
 from exchange.protocols.fix.session import FULL_ROUTE, FixSession, reverse_route
-from exchange.services.fix.application import fix42
-from exchange.services.fix.application.field_policy import FieldPolicy
-from exchange.services.fix.application.listings import Block, Listings, block_of
-from exchange.services.fix.application.parties import Echo, echo
-from exchange.services.fix.application.values import RefusalError, required
+from exchange.services.fix.application.fields import fix42
+from exchange.services.fix.application.fields.field_policy import FieldPolicy
+from exchange.services.fix.application.fields.parties import PartyFields, decode_parties
+from exchange.services.fix.application.fields.values import RefusalError, required
+from exchange.services.fix.application.instruments.listings import Block, ListingResolver, block_of
 from exchange.services.fix.config import Config
 from exchange.services.fix.store import StoredJournal
 from exchange.services.runtime import Context, Permission, Principal, Shard
@@ -40,7 +40,7 @@ _UNKNOWN_SECURITY = 2
 Work = Coroutine[Any, Any, object]
 
 
-class Login(NamedTuple):
+class FixLogin(NamedTuple):
     """An authenticated FIX Logon: who logged on, and with which options.
 
     Attributes:
@@ -64,7 +64,7 @@ class _Subscription(NamedTuple):
     weight: int
 
 
-class Peer:
+class FixPeer:
     """A logged-on FIX counterparty: the session, settings, clients and tasks its handlers share.
 
     Attributes:
@@ -81,12 +81,12 @@ class Peer:
     def __init__(
         self,
         ctx: Context[Any],
-        login: Login,
+        login: FixLogin,
         session: FixSession,
         connection: FixConnection,
         journal: StoredJournal,
         *,
-        listings: Listings,
+        listings: ListingResolver,
     ) -> None:
         self.ctx = ctx
         self.login = login
@@ -131,9 +131,9 @@ class Peer:
         )
         self.session.send(msg_type, converted, resend=resend)
 
-    def parties(self, tags: str, source: str, *, names_session: bool) -> Echo:
+    def parties(self, tags: str, source: str, *, names_session: bool) -> PartyFields:
         """An order's party fields, as this session's FIX version and settings report them."""
-        return echo(
+        return decode_parties(
             tags,
             source,
             is_fix44=self.is_fix44,
@@ -214,7 +214,12 @@ class Peer:
         return task
 
     def subscribe(
-        self, desk: Desk, request: FixMessage, name: str, work: Callable[[], Work], weight: int = 1
+        self,
+        desk: FixRequestHandler,
+        request: FixMessage,
+        name: str,
+        work: Callable[[], Work],
+        weight: int = 1,
     ) -> None:
         """Run a subscription under the request id `name`. Raises RefusalError.
 
@@ -275,13 +280,13 @@ class Peer:
             self.session.abort("the gateway failed; log on again")
 
 
-class Desk:
+class FixRequestHandler:
     """Base class of the handlers that answer one FIX session's requests of certain MsgTypes."""
 
     permissions: ClassVar[Mapping[str, Permission]]
     """The handler's MsgTypes, with the permission that each needs."""
 
-    def __init__(self, peer: Peer) -> None:
+    def __init__(self, peer: FixPeer) -> None:
         self.peer = peer
 
     def takes(self, message: FixMessage) -> bool:

@@ -18,7 +18,7 @@ from exchange.rpc.translate.money import cash_amount
 from exchange.scenario.decimals import to_integer
 from exchange.scenario.faults import StatementFault
 from exchange.services.clearing import fields as clearing
-from exchange.services.fix.application import values as fix
+from exchange.services.fix.application.fields import values as fix
 from exchange.sim import arguments as sim
 
 PARSERS = {

@@ -9,10 +9,12 @@ import pytest
 from exchange.client import kill_target
 from exchange.protocols.fix import connection
 from exchange.protocols.gateway_link.commands import PlainCancel, PlainOrder, PlainReplace
-from exchange.services.fix.application import dispatcher, member_reports, order_entry
-from exchange.services.fix.application.executions import Executions
-from exchange.services.fix.application.member_reports import Feed
-from exchange.services.fix.gateway import Gateway
+from exchange.services.fix.application import dispatcher
+from exchange.services.fix.application.execution_reports import shared_feeds
+from exchange.services.fix.application.execution_reports.shared_feeds import SharedReportFeed
+from exchange.services.fix.application.execution_reports.tracker import ExecutionTracker
+from exchange.services.fix.application.orders import order_entry
+from exchange.services.fix.gateway import FixGateway
 from tests.exchange.services.fix.test_gateway import ORDER, trader, v  # noqa: F401 - a fixture
 from tests.waiting import eventually
 
@@ -39,7 +41,7 @@ async def traders(v, *names):
 
 
 async def test_nothing_leaves_for_a_session_whose_commit_fails_and_the_others_go_on(v, calls):
-    applications = calls(Gateway, "application")
+    applications = calls(FixGateway, "application")
     lost, kept = await traders(v, "LOST", "KEPT")
     applications[0][0].store.open("LOST")  # as another gateway does
     lost.send(ORDER + "lost")
@@ -54,7 +56,7 @@ async def test_a_report_is_read_once_and_given_only_to_its_session(v, calls):
     first, *others = await traders(v, "A", "B", "C")
     streams = 0 if v.node.core.native else 1  # a gateway link has a tail instead
     await eventually(lambda: v.node.core.feeds.executions.subscriber_count == streams)
-    routed, taken = calls(Feed, "_route"), calls(Executions, "_on_event")
+    routed, taken = calls(SharedReportFeed, "_route"), calls(ExecutionTracker, "_on_event")
     await v.client("alice").submit_order("ABC", "buy", 1, "99", cl_ord_id="grpc")
     await first.ask(ORDER + "a", "150=0|11=a")
     assert [row.cl_ord_id for _, rows in routed for row in rows] == ["a"]
@@ -66,7 +68,7 @@ async def test_a_report_is_read_once_and_given_only_to_its_session(v, calls):
 
 async def test_ordinary_requests_become_records_without_queueing(v, calls):
     (fix,) = await traders(v, "A")
-    handled, sent = (calls(order_entry.OrderEntry, name) for name in ("handle", "_queue"))
+    handled, sent = (calls(order_entry.FixOrderEntry, name) for name in ("handle", "_queue"))
     await fix.ask(ORDER + "a", "150=0")
     await fix.ask("35=G|11=b|41=a|55=ABC|54=1|40=2|38=7|44=99", "150=5|41=a|38=7|44=99")
     await fix.ask("35=F|11=c|41=b|55=ABC|54=1", "150=4|41=b")
@@ -88,8 +90,8 @@ async def test_the_stream_outlasts_the_key_that_opened_it(v):
 async def test_a_session_that_does_not_read_gets_every_report_once_later(
     v, calls, monkeypatch, backlog_max
 ):
-    monkeypatch.setattr(member_reports, "BACKLOG_MAX", backlog_max)
-    applications = calls(Gateway, "application")
+    monkeypatch.setattr(shared_feeds, "BACKLOG_MAX", backlog_max)
+    applications = calls(FixGateway, "application")
     slow, quick = await traders(v, "SLOW", "QUICK")
     applications[0][-1].pause_writing()  # as its transport does when the client does not read
     for number in range(10):
@@ -109,7 +111,7 @@ async def test_a_flood_is_held_back_while_cancels_and_kill_switches_get_through(
     monkeypatch.setattr(order_entry, "IN_FLIGHT_MAX", 4)
     monkeypatch.setattr(dispatcher, "QUEUED_BYTES_MAX", 1000)
     monkeypatch.setattr(connection, "MESSAGES_PER_TURN", 8)
-    applications, count, most = calls(Gateway, "application"), 600, 0
+    applications, count, most = calls(FixGateway, "application"), 600, 0
     flood, other = await traders(v, "FLOOD", "OTHER")
     bob = await trader(v, "BOB", member="bob")
     await bob.ask(ORDER + "b", "150=0")

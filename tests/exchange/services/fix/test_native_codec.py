@@ -15,10 +15,10 @@ from exchange.native.topics import FIX as NATIVE
 from exchange.protocols.fix import codec, validation
 from exchange.protocols.fix.codec import FIX44, FIXT11, SOH, FixDecoder, frame, to_wire
 from exchange.protocols.gateway_link.reports import PlainReport
-from exchange.services.fix.application import reports
-from exchange.services.fix.application.peer import Peer
+from exchange.services.fix.application.execution_reports import report_writer
+from exchange.services.fix.application.peer import FixPeer
 from exchange.services.fix.config import Config
-from exchange.services.fix.store import Notes
+from exchange.services.fix.store import SessionNotes
 from tests.exchange.protocols.fix.test_protocol import PIECES, SEEDS, content
 
 pytestmark = pytest.mark.skipif(NATIVE is None, reason="the native FIX codec is not built")
@@ -54,7 +54,7 @@ def both(monkeypatch):
     def run(function, *arguments):
         results = []
         for native in (spy, None):
-            for module in (codec, validation, reports):
+            for module in (codec, validation, report_writer):
                 monkeypatch.setattr(module, "NATIVE", native)
             results.append(function(*arguments))
         assert results[0] == results[1], arguments
@@ -131,7 +131,7 @@ def random_report(chance):
         first_order_id=rarely(0, 7),
         cl_ord_id=rarely("a|{}=1", "", f"a{SOH}", "é€"),
         exec_type=chance.choice(ORDINARY),
-        ord_status=chance.choice(list(reports.ORD_STATUS)),
+        ord_status=chance.choice(list(report_writer.ORD_STATUS)),
         symbol=rarely("ABC", "", "GONE"),
         account=rarely("main", ""),
         side=rarely(chance.choice((1, 2)), 0),
@@ -169,15 +169,15 @@ def test_generated_reports(both, rounds):
             write=lambda *message: sent.append(message),
             config=Config(),
             timestamp=lambda ns: codec.precise_timestamp(ns, 3),
-            journal=SimpleNamespace(notes=lambda topic: Notes(topic, {})),
+            journal=SimpleNamespace(notes=lambda topic: SessionNotes(topic, {})),
             ctx=SimpleNamespace(instrument_at=lambda name, _: {"ABC": instrument}.get(name)),
             login=SimpleNamespace(drop_copy=drop_copy),
             is_fix44=is_fix44,
         )
-        peer.parties = partial(Peer.parties, peer)
-        native_body = reports.Reporter(peer)._native_body(report)  # noqa: SLF001
+        peer.parties = partial(FixPeer.parties, peer)
+        native_body = report_writer.ExecutionReportWriter(peer)._native_body(report)  # noqa: SLF001
         native[type(report), report.exec_type] += bool(native_body)
-        reports.Reporter(peer).report(report)
+        report_writer.ExecutionReportWriter(peer).report(report)
         return sent
 
     for _ in range(rounds):

@@ -12,8 +12,9 @@ from msgspec.msgpack import encode
 from cli.local.ports import free_port
 from exchange.client import new_order
 from exchange.protocols.fix.codec import FIX44, frame, parse
-from exchange.services.fix.application import naming, parties
-from exchange.services.fix.application.values import RefusalError
+from exchange.services.fix.application.fields import parties
+from exchange.services.fix.application.fields.values import RefusalError
+from exchange.services.fix.application.translation import order_ids
 from tests.exchange.services.fix.test_gateway import trader
 from tests.service_rig import refusal, venue
 
@@ -34,22 +35,22 @@ def test_tags_leave_out_personal_data_and_come_back_as_they_were_sent():
         "453=3|448=a,%b|447=D|452=3|802=2|523=Jo Doe|803=5|523=desk|803=10|"
         "448=078-05-1120|447=8|452=5|802=1|523=x|803=10|448=FIRM|452=1"
     )
-    tags = parties.tags_of(message(sent))
+    tags = parties.encode_order_tags(message(sent))
     assert tags == "448=a%2C%25b,D,3|523=desk,10|448=FIRM,,1"
-    kept = parties.echo(tags, "fix:A", is_fix44=True, names_session=False, routing=False)
+    kept = parties.decode_parties(tags, "fix:A", is_fix44=True, names_session=False, routing=False)
     assert [f"{tag}={value}" for tag, value in kept.parties if value] == [
         *("453=2", "448=a,%b", "447=D", "452=3", "802=1", "523=desk", "803=10", "448=FIRM", "452=1")
     ]
-    assert parties.echo(
+    assert parties.decode_parties(
         "523=x,1|448=,,|=|35=8", "fix:", is_fix44=True, names_session=False, routing=False
     ) == (
         [],
         [],
     )
     with pytest.raises(RefusalError, match="take 204 bytes"):
-        parties.tags_of(message("526=" + "x" * 200))
+        parties.encode_order_tags(message("526=" + "x" * 200))
     long = message(f"526={'x' * 196}|50=trader")
-    assert parties.tags_of(long, must_fit=False) == "526=" + "x" * 196
+    assert parties.encode_order_tags(long, must_fit=False) == "526=" + "x" * 196
 
 
 @pytest.mark.slow
@@ -118,7 +119,7 @@ async def test_parties_and_a_bust_are_the_same_for_every_session(tmp_path):
 async def test_no_request_runs_twice_when_the_form_of_commands_changes(tmp_path, monkeypatch):
     async with gateway(tmp_path) as v:
         with monkeypatch.context() as patch:
-            patch.setattr(naming, "RULES_10", 99)  # as before `cluster upgrade`
+            patch.setattr(order_ids, "RULES_10", 99)  # as before `cluster upgrade`
             fix = await trader(v)
             await fix.ask(f"35=D|11=old|{ABC}", "150=0")
             await v.admin.set_id_window(recent=1)

@@ -6,8 +6,8 @@ import asyncio
 
 import pytest
 
-from exchange.services.fix.application.naming import Naming
-from exchange.services.fix.application.order_entry import OrderEntry
+from exchange.services.fix.application.orders.order_entry import FixOrderEntry
+from exchange.services.fix.application.translation.order_ids import OrderIdScheme
 from tests.exchange.services.fix.test_gateway import trader, v  # noqa: F401 - a fixture
 from tests.exchange.services.fix.test_many_sessions import calls  # noqa: F401 - a fixture
 from tests.waiting import TIMEOUT_S, eventually
@@ -73,7 +73,11 @@ async def test_answers_equal_those_of_one_request_at_a_time(v):
 
 
 async def test_ordinary_chains_need_no_query_and_wait_only_for_the_named_request(v, calls):
-    fix, queries, settled = await trader(v), calls(Naming, "lookup"), calls(OrderEntry, "settle")
+    fix, queries, settled = (
+        await trader(v),
+        calls(OrderIdScheme, "lookup"),
+        calls(FixOrderEntry, "settle"),
+    )
     send_chains(fix, 50)
     await expect_chains(fix, 50)
     order_id = (await fix.ask(NEW, "150=0"))[37]
@@ -85,7 +89,7 @@ async def test_ordinary_chains_need_no_query_and_wait_only_for_the_named_request
 
 
 async def test_a_cancel_does_not_wait_for_its_order(v, calls):
-    fix, waits = await trader(v), calls(OrderEntry, "_next_answer")
+    fix, waits = await trader(v), calls(FixOrderEntry, "_next_answer")
     fix.send(NEW)
     await fix.ask("35=F|11=x|41=#a|55=ABC|54=1", "150=0")
     await fix.expect("150=4")

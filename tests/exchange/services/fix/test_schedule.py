@@ -6,7 +6,7 @@ from datetime import datetime
 
 import pytest
 
-from exchange.services.fix.schedule import Schedule
+from exchange.services.fix.schedule import FixSessionSchedule
 
 
 @pytest.mark.parametrize(
@@ -23,7 +23,7 @@ from exchange.services.fix.schedule import Schedule
     ],
 )
 def test_windows(text, now, hours):
-    window = Schedule(text).window(datetime.fromisoformat(now).timestamp())
+    window = FixSessionSchedule(text).window(datetime.fromisoformat(now).timestamp())
     assert (window and (window[1] - window[0]) / 3600) == hours
 
 
@@ -32,4 +32,4 @@ def test_windows(text, now, hours):
 )
 def test_errors_name_the_value(text, word):
     with pytest.raises(ValueError, match=word):
-        Schedule(text)
+        FixSessionSchedule(text)

@@ -12,7 +12,7 @@ from confluent_kafka import Consumer, TopicPartition
 from exchange.model.versions.rules_version import RULES_9
 from exchange.node.market.active_rules import ActiveRules
 from exchange.protocols.itch import decode
-from exchange.services.fix.application.executions import Executions
+from exchange.services.fix.application.execution_reports.tracker import ExecutionTracker
 from exchange.services.itch.receiver import FeedLost, Line, Receiver
 from exchange.services.runtime.state.checkpoint import read_checkpoint
 from tests.exchange.services.fix.rig import Trader
@@ -65,14 +65,14 @@ async def test_a_session_keeps_its_orders_and_sends_nothing_lost_again(tmp_path,
         point = v.fork_point()
         await late.ask("35=D|11=lost|55=@|54=1|38=6|40=2|44=98|59=1", "150=0")
         await late.logout()
-        resume, take = asyncio.Event(), Executions._take  # noqa: SLF001
+        resume, take = asyncio.Event(), ExecutionTracker._take  # noqa: SLF001
 
         async def held(*arguments):
             await resume.wait()
             await take(*arguments)
 
-        monkeypatch.setattr(Executions, "_take", held)
-        monkeypatch.setattr(Executions, "take_now", lambda *_: False)
+        monkeypatch.setattr(ExecutionTracker, "_take", held)
+        monkeypatch.setattr(ExecutionTracker, "take_now", lambda *_: False)
         kept.send("35=D|11=unanswered|55=@|54=1|38=7|40=2|44=97|59=1")
 
         async def is_entered():

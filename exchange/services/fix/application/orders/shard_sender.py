@@ -17,18 +17,18 @@ from exchange.client.shards.moved_symbols import is_misrouted
 from exchange.protocols.fix.codec import FixMessage
 from exchange.protocols.gateway_link.commands import AnyCommand
 from exchange.protocols.gateway_link.reports import PlainResult
-from exchange.services.fix.application.executions import Executions
-from exchange.services.fix.application.mass_cancel_parts import Part
-from exchange.services.fix.application.member_reports import RETRY_S
-from exchange.services.fix.application.peer import Peer
-from exchange.services.fix.application.values import STALE, RefusalError
+from exchange.services.fix.application.execution_reports.mass_cancel_parts import MassCancelPart
+from exchange.services.fix.application.execution_reports.shared_feeds import RETRY_S
+from exchange.services.fix.application.execution_reports.tracker import ExecutionTracker
+from exchange.services.fix.application.fields.values import STALE, RefusalError
+from exchange.services.fix.application.peer import FixPeer
 from exchange.services.runtime import Shard
 
-Entry = tuple[FixMessage, AnyCommand]
+RequestAndCommand = tuple[FixMessage, AnyCommand]
 """A FIX request and a command made from it. A plain pair, because each order allocates one."""
 
 
-class Lane:
+class ShardOrderSender:
     """Sends one FIX session's order commands to one shard in order, and resends after a failover.
 
     `refuse` rejects a request, and `reroute` queues a command again for the shard of a symbol.
@@ -37,11 +37,11 @@ class Lane:
 
     def __init__(
         self,
-        peer: Peer,
+        peer: FixPeer,
         shard: Shard,
-        executions: Executions,
+        executions: ExecutionTracker,
         refuse: Callable[[FixMessage, RefusalError], None],
-        reroute: Callable[[Entry, str], object],
+        reroute: Callable[[RequestAndCommand, str], object],
     ) -> None:
         self._peer = peer
         self._shard = shard
@@ -51,11 +51,11 @@ class Lane:
         self._waiting = executions.waiting
         self._age_max_s = peer.config.order_age_max_s
         self._unanswered = peer.journal.unanswered
-        self._machine = CommandTracker[Entry]()
+        self._machine = CommandTracker[RequestAndCommand]()
         self._unsent = self._machine.unsent
         self._sent = self._machine.sent
-        self._misrouted: list[Entry] = []
-        self._duplicates: list[tuple[Entry, pb.CommandResult]] = []
+        self._misrouted: list[RequestAndCommand] = []
+        self._duplicates: list[tuple[RequestAndCommand, pb.CommandResult]] = []
         self._duplicates_lock = asyncio.Lock()
         self._reroute_lock = asyncio.Lock()
         self._wake = asyncio.Event()
@@ -66,7 +66,7 @@ class Lane:
         self._must_check_all_ages = False
         executions.queued[shard] = self._unsent_cl_ord_ids
 
-    def put(self, entry: Entry) -> int:
+    def put(self, entry: RequestAndCommand) -> int:
         """Queue a command, or reject it if the shard is down. Returns how many are queued."""
         if self._shard.is_down:
             self._fail(entry, f"not entered: {self._shard.outage().message}")
@@ -148,7 +148,7 @@ class Lane:
         if self._carrier is not None:
             self._carrier.flush()
 
-    def _on_answer(self, post: PendingBatch[Entry]) -> None:
+    def _on_answer(self, post: PendingBatch[RequestAndCommand]) -> None:
         """Act on a result that the execution stream will not answer: a move, fault or duplicate."""
         self._has_results = True
         entry = post.tag
@@ -201,7 +201,7 @@ class Lane:
                 if self._is_waiting(entry):
                     await self._executions.take_repeat(self._shard, result)
 
-    def _is_waiting(self, entry: Entry) -> bool:
+    def _is_waiting(self, entry: RequestAndCommand) -> bool:
         """Whether a command still awaits this shard's answer."""
         request, command = entry
         cl_ord_id = command.cl_ord_id
@@ -209,13 +209,13 @@ class Lane:
             return False
         return not self._executions.parts.has(cl_ord_id, self._shard)
 
-    def _fail(self, entry: Entry, text: str, reason: int = 0) -> None:
+    def _fail(self, entry: RequestAndCommand, text: str, reason: int = 0) -> None:
         """Record that a command failed here. Reject its request once all its shards are done."""
         request, command = entry
         cl_ord_id = command.cl_ord_id
         executions = self._executions
         if self._is_waiting(entry):
-            outcome = executions.conclude(cl_ord_id, self._shard, Part(problem=text))
+            outcome = executions.conclude(cl_ord_id, self._shard, MassCancelPart(problem=text))
             if outcome is not None:
                 must_answer = executions.answer(cl_ord_id, outcome.problem)
                 if must_answer:

@@ -10,7 +10,7 @@ from exchange.services.fix.store import StoredJournal
 from exchange.services.runtime import Shard
 
 
-class Part(NamedTuple):
+class MassCancelPart(NamedTuple):
     """The result of a FIX mass cancel on one shard, or the total over all shards."""
 
     canceled: int = 0
@@ -32,14 +32,16 @@ class MassCancelParts:
         """Whether a shard has answered."""
         return bool(self._notes) and shard.name in self._notes.get(_note_key(key), ())
 
-    def add(self, key: str, shard: Shard, part: Part, expected: int) -> Part | None:
+    def add(
+        self, key: str, shard: Shard, part: MassCancelPart, expected: int
+    ) -> MassCancelPart | None:
         """Note a shard's first answer. Returns the total once `expected` shards have answered."""
         # The right operand wins, so a shard's stored answer is not replaced by a later one.
         answers = {shard.name: part} | self._notes.get(_note_key(key), {})
         self._notes.put(_note_key(key), answers)
         if len(answers) < expected:
             return None
-        parts = {name: Part(*fields) for name, fields in sorted(answers.items())}
+        parts = {name: MassCancelPart(*fields) for name, fields in sorted(answers.items())}
         canceled = sum(result.canceled for result in parts.values())
         problems = [
             f"not confirmed by {name}: {result.problem}"
@@ -49,7 +51,7 @@ class MassCancelParts:
         if problems:
             problems.append(f"{canceled} orders were canceled on the other shards")
         is_repeat = all(result.is_repeat for result in parts.values())
-        return Part(canceled, is_repeat, "; ".join(problems))
+        return MassCancelPart(canceled, is_repeat, "; ".join(problems))
 
     def drop(self, key: str) -> None:
         """Forget a request that has been answered."""

@@ -22,7 +22,7 @@ POLL_S = 0.5
 ENTRY_TYPES = INDEX, MARK, OPEN_INTEREST = "3", "6", "C"
 
 
-class Perpetuals:
+class PerpetualCache:
     """The FIX gateway's cache of the terms and prices of perpetual futures.
 
     All sessions share it, and one request to a shard serves all who wait for it.

@@ -21,11 +21,11 @@ from exchange.model.units import PRICE_DECIMALS
 from exchange.protocols.fix.codec import Field, FixMessage
 from exchange.protocols.fix.session import FULL_ROUTE
 from exchange.protocols.fix.tags import Tag
-from exchange.services.fix.application.naming import Naming
-from exchange.services.fix.application.peer import Desk, Peer
-from exchange.services.fix.application.rejects import gateway_id, reject
-from exchange.services.fix.application.staleness import check_age
-from exchange.services.fix.application.values import RefusalError, choice, required
+from exchange.services.fix.application.execution_reports.rejects import new_report_id, reject
+from exchange.services.fix.application.fields.staleness import check_age
+from exchange.services.fix.application.fields.values import RefusalError, choice, required
+from exchange.services.fix.application.peer import FixPeer, FixRequestHandler
+from exchange.services.fix.application.translation.order_ids import OrderIdScheme
 from exchange.services.runtime import Permission
 
 POLL_S = 0.25
@@ -52,7 +52,7 @@ _ENDS = {"filled": "2", "canceled": "4", "expired": "C"}
 _STATUSES = {"paused": "9", "canceling": "6", **_ENDS}
 
 
-class ParentOrders(Desk):
+class ParentOrderHandler(FixRequestHandler):
     """Handles a FIX session's algo parent orders, which the algos service executes.
 
     It stores a note per parent: its ClOrdIDs, and the state that was last reported.
@@ -60,7 +60,7 @@ class ParentOrders(Desk):
 
     permissions = dict.fromkeys("DFG", Permission.ORDER_SESSION) | {"H": Permission.MEMBER_READ}
 
-    def __init__(self, peer: Peer, naming: Naming) -> None:
+    def __init__(self, peer: FixPeer, naming: OrderIdScheme) -> None:
         super().__init__(peer)
         self._naming = naming
         self._notes = peer.journal.notes("parents")
@@ -284,7 +284,7 @@ class ParentOrders(Desk):
         self.peer.reply(
             kept,
             "8",
-            *((37, parent.parent_id), (11, note["names"][-1]), (17, gateway_id())),
+            *((37, parent.parent_id), (11, note["names"][-1]), (17, new_report_id())),
             *((150, exec_type), (39, _status(parent)), (1, parent.account), (55, parent.symbol)),
             *((54, note["side"]), (38, parent.qty), (44, parent.limit), (14, parent.filled_qty)),
             *((151, 0 if parent.state in _ENDS else f"{left:f}"), (6, parent.avg_price or 0)),

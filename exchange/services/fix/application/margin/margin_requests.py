@@ -13,11 +13,11 @@ from exchange.client import OutcomeUnknownError
 from exchange.model.money.perpetual import LEVERAGE_MAX
 from exchange.protocols.fix.codec import Field, FixMessage
 from exchange.protocols.fix.tags import Tag, named
-from exchange.services.fix.application.peer import Desk
-from exchange.services.fix.application.positions import MODES, account_of, holder
-from exchange.services.fix.application.rejects import OTHER, gateway_id
-from exchange.services.fix.application.staleness import check_age
-from exchange.services.fix.application.values import RefusalError, choice
+from exchange.services.fix.application.execution_reports.rejects import OTHER, new_report_id
+from exchange.services.fix.application.fields.staleness import check_age
+from exchange.services.fix.application.fields.values import RefusalError, choice
+from exchange.services.fix.application.margin.positions import MODES, account_of, holder
+from exchange.services.fix.application.peer import FixRequestHandler
 from exchange.services.runtime import Permission
 
 _ID_TAGS = {"AL": 710, "AY": 902}
@@ -35,7 +35,7 @@ _SIDES = {
 }
 
 
-class MarginRequests(Desk):
+class MarginRequestHandler(FixRequestHandler):
     """Handles FIX requests that set leverage or position mode, or move margin.
 
     The exchange applies a request once, by its id.
@@ -77,12 +77,12 @@ class MarginRequests(Desk):
         body: list[Field]
         if request[35] == "AL":
             kind, day = "AM", peer.listings.date(None, int(time.time()))
-            body = [(721, gateway_id()), (709, request[709]), (710, request[710])]
+            body = [(721, new_report_id()), (709, request[709]), (710, request[710])]
             body += [(712, request[712]), (713, request[710]), (722, 3 if is_done else 2)]
             body += [(715, day)]
         else:
             kind = "AZ"
-            body = [(904, gateway_id()), (902, request[902]), (895, request.get(895, 0))]
+            body = [(904, new_report_id()), (902, request[902]), (895, request.get(895, 0))]
             body += [(903, request[903]), (53, request[53])]
             body += [(905, 1)] if is_done else [(905, 3), (906, OTHER)]
         body += [*holder(peer, request), (55, request.get(55, "[N/A]")), (60, peer.timestamp())]

@@ -26,19 +26,25 @@ from exchange.protocols.fix.codec import FixMessage, parse
 from exchange.protocols.fix.tags import Tag
 from exchange.protocols.gateway_link.commands import AnyCommand, PlainOrder, PlainReplace
 from exchange.protocols.gateway_link.conversions import compact_replace, order_message
-from exchange.services.fix.application import commands, trading_sessions
-from exchange.services.fix.application.conversions import conversion, converted
-from exchange.services.fix.application.executions import Executions, live_order
-from exchange.services.fix.application.lane import Entry, Lane
-from exchange.services.fix.application.listings import BLOCK_TAGS
-from exchange.services.fix.application.member_reports import RETRY_S, Member
-from exchange.services.fix.application.naming import stated_order_id
-from exchange.services.fix.application.peer import Desk, Peer
-from exchange.services.fix.application.quotes import QUOTE_TYPES, QuoteRequest
-from exchange.services.fix.application.rejects import reject
-from exchange.services.fix.application.reports import ORD_STATUS
-from exchange.services.fix.application.staleness import check_age
-from exchange.services.fix.application.values import SENT_SYMBOL, RefusalError, required
+from exchange.services.fix.application.execution_reports.rejects import reject
+from exchange.services.fix.application.execution_reports.report_writer import ORD_STATUS
+from exchange.services.fix.application.execution_reports.shared_feeds import RETRY_S, MemberFeeds
+from exchange.services.fix.application.execution_reports.tracker import ExecutionTracker, live_order
+from exchange.services.fix.application.fields.staleness import check_age
+from exchange.services.fix.application.fields.values import SENT_SYMBOL, RefusalError, required
+from exchange.services.fix.application.instruments.listings import BLOCK_TAGS
+from exchange.services.fix.application.orders.shard_sender import (
+    RequestAndCommand,
+    ShardOrderSender,
+)
+from exchange.services.fix.application.peer import FixPeer, FixRequestHandler
+from exchange.services.fix.application.translation import commands, trading_sessions
+from exchange.services.fix.application.translation.order_conversions import (
+    apply_conversion,
+    conversion_terms,
+)
+from exchange.services.fix.application.translation.order_ids import stated_order_id
+from exchange.services.fix.application.translation.quotes import QUOTE_TYPES, QuoteRequest
 from exchange.services.fix.field_tables import PLAIN_ORDER, SESSION_TAG
 from exchange.services.runtime import Permission, Shard
 
@@ -48,7 +54,7 @@ BATCH_MAX = 512
 """When this many commands are queued for a shard, `handle` yields so that they can be sent."""
 
 
-class OrderEntry(Desk):
+class FixOrderEntry(FixRequestHandler):
     """Handles a FIX session's new orders, cancels, replaces, mass cancels and quotes.
 
     It translates each request to commands and queues those for their shards. `enter` is the fast
@@ -61,9 +67,9 @@ class OrderEntry(Desk):
 
     permissions = dict.fromkeys("DFGqiZ", Permission.ORDER_SESSION)
 
-    def __init__(self, peer: Peer, member: Member) -> None:
+    def __init__(self, peer: FixPeer, member: MemberFeeds) -> None:
         super().__init__(peer)
-        self.executions = Executions(peer, member)
+        self.executions = ExecutionTracker(peer, member)
         self.naming = self.executions.naming
         self._waiting = self.executions.waiting
         self._unanswered = peer.journal.unanswered
@@ -71,7 +77,7 @@ class OrderEntry(Desk):
         # The ClOrdID of the newest replace that changes more than quantity and price.
         self._terms_replace_id = ""
         self._senders = {
-            shard: Lane(peer, shard, self.executions, self.refuse, self._queue)
+            shard: ShardOrderSender(peer, shard, self.executions, self.refuse, self._queue)
             for shard in peer.ctx.shards
         }
 
@@ -245,7 +251,7 @@ class OrderEntry(Desk):
 
     async def find(self, message: FixMessage, tag: int, scope: int | None = None) -> api.Order:
         """Query the order that a request names, after all earlier requests. Raises RefusalError."""
-        cl_ord_id, order_id = commands.target(message, tag)
+        cl_ord_id, order_id = commands.target_order_ids(message, tag)
         await self.settle()
         try:
             query = self.naming.lookup(cl_ord_id, order_id, message)
@@ -509,7 +515,7 @@ class OrderEntry(Desk):
             raise RefusalError(text, api.REJECT_REASON_DUPLICATE_CL_ORD_ID)
         return command.symbol
 
-    def _queue(self, entry: Entry, symbol: str) -> int:
+    def _queue(self, entry: RequestAndCommand, symbol: str) -> int:
         """Hand a command to the senders of its shards. Returns how many wait in the last one."""
         ctx = self.peer.ctx
         if not ctx.is_sharded:
@@ -603,13 +609,13 @@ class OrderEntry(Desk):
             required(message, 40)
             new = order_message(trading_sessions.new_order(self.peer, message, instrument))
             old_terms = queried.terms if queried else api.OrderTerms()
-            trading_sessions.check_kept(self.peer, message, old_terms)
-            changed = conversion(message, new, order, queried)
+            trading_sessions.check_sessions_unchanged(self.peer, message, old_terms)
+            changed = conversion_terms(message, new, order, queried)
             converts = False
             if changed.ByteSize():
                 converts = await self._can_convert(order.symbol)
             if converts:
-                order, queried = converted(changed, order, queried)
+                order, queried = apply_conversion(changed, order, queried)
             command = commands.replace(message, new, order, queried)
             if converts:
                 command.terms.MergeFrom(changed)

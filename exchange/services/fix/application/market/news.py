@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from exchange.feeds.members.margin_alerts import MarginAlert
 from exchange.model.units import NS_PER_S
-from exchange.services.fix.application.peer import Peer
+from exchange.services.fix.application.peer import FixPeer
 from exchange.services.runtime.peers.announcements import Announcement, watch_announcements
 from exchange.services.runtime.peers.margin_feed import MarginFeed
 
 
-async def send_news(peer: Peer) -> None:
+async def send_news(peer: FixPeer) -> None:
     """Send the announcements in force, then each new one.
 
     Every logon does so, so none needs a resend.
@@ -26,7 +26,7 @@ async def send_news(peer: Peer) -> None:
         sent = found
 
 
-async def send_margin_news(peer: Peer, feed: MarginFeed) -> None:
+async def send_margin_news(peer: FixPeer, feed: MarginFeed) -> None:
     """Send the alerts of the session's accounts while it is logged on. A late one would mislead."""
 
     def send(alert: MarginAlert, ts_ns: int) -> None:

@@ -9,13 +9,15 @@ from exchange.protocols.fix.codec import FixMessage
 from exchange.protocols.fix.tags import named
 from exchange.protocols.gateway_link.commands import PlainOrder
 from exchange.protocols.gateway_link.conversions import order_message
-from exchange.services.fix.application import commands
-from exchange.services.fix.application.peer import Peer
-from exchange.services.fix.application.values import RefusalError
+from exchange.services.fix.application.fields.values import RefusalError
+from exchange.services.fix.application.peer import FixPeer
+from exchange.services.fix.application.translation import commands
 from exchange.services.fix.field_tables import AFTER_HOURS, SESSION_TAG
 
 
-def new_order(peer: Peer, message: FixMessage, instrument: Instrument) -> PlainOrder | pb.NewOrder:
+def new_order(
+    peer: FixPeer, message: FixMessage, instrument: Instrument
+) -> PlainOrder | pb.NewOrder:
     """Translate a NewOrderSingle, with its opt-in to extended hours. Raises RefusalError."""
     order = commands.new_order(message, instrument, peer.listings)
     if SESSION_TAG in message and AFTER_HOURS in _sessions(peer, message):
@@ -24,7 +26,7 @@ def new_order(peer: Peer, message: FixMessage, instrument: Instrument) -> PlainO
     return order
 
 
-def check_kept(peer: Peer, replace: FixMessage, terms: api.OrderTerms) -> None:
+def check_sessions_unchanged(peer: FixPeer, replace: FixMessage, terms: api.OrderTerms) -> None:
     """Raise RefusalError if a replace names other sessions than its order has."""
     sessions = _sessions(peer, replace)
     opted_in = bool(terms.more_flags & api.ORDER_FLAG_EXTENDED_HOURS)
@@ -33,5 +35,5 @@ def check_kept(peer: Peer, replace: FixMessage, terms: api.OrderTerms) -> None:
         raise RefusalError(text)
 
 
-def _sessions(peer: Peer, message: FixMessage) -> list[str]:
+def _sessions(peer: FixPeer, message: FixMessage) -> list[str]:
     return peer.policy.trading_sessions(message, peer.ctx.home.directory.rules_version)

@@ -37,15 +37,33 @@ from exchange.protocols.fix.session import CLOSED
 from exchange.protocols.fix.tags import Tag
 from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
 from exchange.services.fix import restores
-from exchange.services.fix.application.commands import LiveOrder
-from exchange.services.fix.application.mass_cancel_parts import MassCancelParts, Part
-from exchange.services.fix.application.member_reports import RETRY_S, Follower, Member
-from exchange.services.fix.application.naming import Naming, identity, stated_order_id
-from exchange.services.fix.application.peer import Peer, newest_seq
-from exchange.services.fix.application.quotes import QuoteRequest
-from exchange.services.fix.application.rejects import reject
-from exchange.services.fix.application.report_pages import Row, Stretch, stretches
-from exchange.services.fix.application.reports import ORD_STATUS, Reporter
+from exchange.services.fix.application.execution_reports.mass_cancel_parts import (
+    MassCancelPart,
+    MassCancelParts,
+)
+from exchange.services.fix.application.execution_reports.rejects import reject
+from exchange.services.fix.application.execution_reports.report_pages import (
+    ReportRow,
+    ReportStretch,
+    stretches,
+)
+from exchange.services.fix.application.execution_reports.report_writer import (
+    ORD_STATUS,
+    ExecutionReportWriter,
+)
+from exchange.services.fix.application.execution_reports.shared_feeds import (
+    RETRY_S,
+    FeedSubscription,
+    MemberFeeds,
+)
+from exchange.services.fix.application.peer import FixPeer, newest_seq
+from exchange.services.fix.application.translation.commands import LiveOrder
+from exchange.services.fix.application.translation.order_ids import (
+    OrderIdScheme,
+    fix_order_id,
+    stated_order_id,
+)
+from exchange.services.fix.application.translation.quotes import QuoteRequest
 from exchange.services.runtime import Shard
 from exchange.services.runtime.state.rewinding import known_forks, last_kept
 
@@ -57,7 +75,7 @@ _REJECTED = frozenset({api.EXEC_TYPE_REJECTED, api.EXEC_TYPE_CANCEL_REJECTED})
 _DUPLICATE = api.REJECT_REASON_DUPLICATE_CL_ORD_ID
 
 
-class Executions:
+class ExecutionTracker:
     """Matches the execution stream to one FIX session's requests and orders, and sends the reports.
 
     Attributes:
@@ -70,12 +88,12 @@ class Executions:
         queued: for each shard, a function that gives the client order ids not yet sent to it.
     """
 
-    def __init__(self, peer: Peer, member: Member) -> None:
+    def __init__(self, peer: FixPeer, member: MemberFeeds) -> None:
         self.peer = peer
         self._member = member
-        self._subscriptions: dict[Shard, Follower] = {}
-        self.reporter = Reporter(peer)
-        self.naming = Naming(peer)
+        self._subscriptions: dict[Shard, FeedSubscription] = {}
+        self.reporter = ExecutionReportWriter(peer)
+        self.naming = OrderIdScheme(peer)
         self._arrivals = MovedOrderBarrier(
             peer.ctx.shards, lambda shard: peer.journal.position(shard.number), _last_seq_if_up
         )
@@ -329,7 +347,7 @@ class Executions:
             cl_ord_id for cl_ord_id in self.waiting if shard in self.targets.get(cl_ord_id, [shard])
         ]
 
-    def take_now(self, shard: Shard, stretch: Stretch) -> bool:
+    def take_now(self, shard: Shard, stretch: ReportStretch) -> bool:
         """Report a stretch from the shared feed at once, or return False if that needs waiting.
 
         The feed has made sure that the stretch's symbols and forks are known.
@@ -352,7 +370,7 @@ class Executions:
         """
         return self.peer.session.state is CLOSED and not self.peer.journal.unanswered
 
-    async def _take(self, shard: Shard, stretch: Stretch) -> None:
+    async def _take(self, shard: Shard, stretch: ReportStretch) -> None:
         """Report a stretch, after waiting for the moves, forks, symbols and orders it refers to."""
         if not stretch.rows and stretch.seq <= self.peer.journal.position(shard.number):
             return
@@ -367,7 +385,9 @@ class Executions:
             await asyncio.Future()  # This waits until the session's tasks are cancelled.
         self._report(shard, stretch, originals)
 
-    def _report(self, shard: Shard, stretch: Stretch, originals: dict[int, api.Order]) -> None:
+    def _report(
+        self, shard: Shard, stretch: ReportStretch, originals: dict[int, api.Order]
+    ) -> None:
         """Send a stretch's reports and advance the position.
 
         This must not await, so that the reports and the position reach the same commit.
@@ -403,7 +423,7 @@ class Executions:
         journal.advance(shard.number, max(position, stretch.seq))
         self.answered.set()
 
-    async def _query_originals(self, shard: Shard, rows: list[Row]) -> dict[int, api.Order]:
+    async def _query_originals(self, shard: Shard, rows: list[ReportRow]) -> dict[int, api.Order]:
         """Query the orders that waiting requests mean, where their reports do not say enough.
 
         The result is keyed by the `exec_id` of those reports.
@@ -419,7 +439,7 @@ class Executions:
         return originals
 
     def _original_queries(
-        self, shard: Shard, rows: list[Row]
+        self, shard: Shard, rows: list[ReportRow]
     ) -> list[tuple[int, pb.GetOrderRequest]]:
         """The `exec_id` and the order query of each report that cannot be handled without one."""
         queries = []
@@ -473,7 +493,7 @@ class Executions:
         if is_answer is not None:
             return is_answer
         if original:
-            return identity(original) == identity(report)
+            return fix_order_id(original) == fix_order_id(report)
         return request.get(41) == report.orig_cl_ord_id
 
     def wait_for(self, key: str, request: FixMessage) -> None:
@@ -512,7 +532,7 @@ class Executions:
             for table in (self.waiting, self._quotes, self.targets):
                 table.pop(cl_ord_id, None)
 
-    def conclude(self, key: str, shard: Shard, part: Part) -> Part | None:
+    def conclude(self, key: str, shard: Shard, part: MassCancelPart) -> MassCancelPart | None:
         """Take one shard's result of a command. Returns the total once all its shards have one."""
         shard_count = len(self.targets.get(key, ()))
         if shard_count <= 1:
@@ -620,9 +640,9 @@ class Executions:
             self.reporter.status(original, (103, 6), (58, text), exec_type="8")
         else:
             status = ORD_STATUS[report.ord_status]
-            order_id = identity(report)
+            order_id = fix_order_id(report)
             if original and original.order_id == report.order_id:
-                order_id = identity(original)
+                order_id = fix_order_id(original)
             reject(
                 peer, request, reason, text, event=report.exec_id, order_id=order_id, status=status
             )
@@ -639,7 +659,9 @@ class Executions:
             return  # The shard's sender reroutes the command.
         if not self._is_awaited(report):
             return
-        total = self.conclude(cl_ord_id, shard, Part(report.canceled_count, report.poss_dup))
+        total = self.conclude(
+            cl_ord_id, shard, MassCancelPart(report.canceled_count, report.poss_dup)
+        )
         if total is None:
             return
         request = self.answer(cl_ord_id, total.problem or report.text)

@@ -20,8 +20,11 @@ from exchange.model.units import NS_PER_S
 from exchange.protocols.fix.codec import Field, FixMessage
 from exchange.protocols.fix.tags import Tag, named
 from exchange.schedule.moments import zone_of
-from exchange.services.fix.application.perpetuals import Perpetuals, is_undated_future
-from exchange.services.fix.application.values import RefusalError, price_text, scales
+from exchange.services.fix.application.fields.values import RefusalError, price_text, scales
+from exchange.services.fix.application.instruments.perpetuals import (
+    PerpetualCache,
+    is_undated_future,
+)
 from exchange.services.fix.field_tables import INSTRUMENT
 from exchange.services.runtime import Context
 
@@ -48,7 +51,7 @@ _FIFTH_LETTER = re.compile("[A-Z]{4}[MNOPW]")
 """Nasdaq marks a preferred share or a warrant with a fifth letter instead of a suffix."""
 
 
-class Kind(NamedTuple):
+class AssetClassCodes(NamedTuple):
     """The FIX SecurityType, CFI and Product codes that fit an asset class.
 
     The gateway itself sends the first SecurityType.
@@ -59,16 +62,18 @@ class Kind(NamedTuple):
     products: tuple[str, ...] = ()
 
 
-KINDS: dict[int, Kind] = {
-    AssetClass.EQUITY: Kind(("CS", "DR", "ETF", "MF"), "EC", ("5",)),
-    AssetClass.BOND: Kind(
+KINDS: dict[int, AssetClassCodes] = {
+    AssetClass.EQUITY: AssetClassCodes(("CS", "DR", "ETF", "MF"), "EC", ("5",)),
+    AssetClass.BOND: AssetClassCodes(
         ("CORP", "CB", "EUCORP", "EUSOV", "TBOND", "TNOTE", "TBILL", "GO"),
         "D",
         ("1", "3", "6", "9", "11"),
     ),
-    AssetClass.FUTURE: Kind(("FUT",), "F"),
-    AssetClass.OPTION: Kind(("OPT", "OOF"), "O"),
-    AssetClass.CRYPTO: Kind(("FOR", "FXSPOT", "CASH", "DIGITAL"), "IMT", ("2", "4", "12")),
+    AssetClass.FUTURE: AssetClassCodes(("FUT",), "F"),
+    AssetClass.OPTION: AssetClassCodes(("OPT", "OOF"), "O"),
+    AssetClass.CRYPTO: AssetClassCodes(
+        ("FOR", "FXSPOT", "CASH", "DIGITAL"), "IMT", ("2", "4", "12")
+    ),
 }
 
 
@@ -96,7 +101,7 @@ def entry_blocks(message: FixMessage, first: int, ignored: frozenset[int]) -> li
     return [block_of(entry, ignored) for entry in entries]
 
 
-class Listings:
+class ListingResolver:
     """Resolves FIX Instrument blocks to listed instruments, and describes those in FIX fields.
 
     All sessions share one.
@@ -104,7 +109,7 @@ class Listings:
 
     def __init__(self, ctx: Context[Any]) -> None:
         self._ctx = ctx
-        self.perpetuals = Perpetuals(ctx)
+        self.perpetuals = PerpetualCache(ctx)
         self._zone = zone_of(ctx.config.zone)
         self._zones = {mic.upper(): zone_of(name) for mic, name in ctx.config.zones.items()}
         self._known: dict[tuple[Block, bool], Instrument] = {}

@@ -6,7 +6,7 @@ Only the client's own timestamps are compared, so its clock may be off.
 from __future__ import annotations
 
 from exchange.protocols.fix.codec import FixMessage, timestamp_ns
-from exchange.services.fix.application.values import STALE, RefusalError
+from exchange.services.fix.application.fields.values import STALE, RefusalError
 from exchange.services.fix.config import Config
 
 

@@ -19,9 +19,13 @@ from exchange.model.versions.rules_version import RULES_10
 from exchange.protocols.fix.codec import FixMessage, whole_number
 from exchange.protocols.gateway_link.commands import AnyCommand, PlainOrder
 from exchange.protocols.gateway_link.reports import AnyReport
-from exchange.services.fix.application.parties import SOURCE_PREFIX, kept_tags, tags_of
-from exchange.services.fix.application.peer import Peer
-from exchange.services.fix.application.values import SIDES
+from exchange.services.fix.application.fields.parties import (
+    SOURCE_PREFIX,
+    encode_order_tags,
+    kept_tags,
+)
+from exchange.services.fix.application.fields.values import SIDES
+from exchange.services.fix.application.peer import FixPeer
 from exchange.services.runtime import Shard
 
 SOURCE_MAX = 32
@@ -30,7 +34,7 @@ _FORM = 0
 _HAS_CHANGED = 1
 
 
-class Form(NamedTuple):
+class CommandForm(NamedTuple):
     """Which optional identifying fields a FIX session puts on its commands.
 
     The default, with none of them, is the only form that rules versions 8 and 9 take.
@@ -51,7 +55,7 @@ def stated_order_id(message: FixMessage) -> int:
     return whole_number(message.get(37, "0"), 18) or 0
 
 
-class Naming:
+class OrderIdScheme:
     """How a FIX session identifies its orders to the engine: ClOrdID scope, source and parties.
 
     Attributes:
@@ -60,7 +64,7 @@ class Naming:
         has_changed: some of the session's orders may have been entered in another form.
     """
 
-    def __init__(self, peer: Peer) -> None:
+    def __init__(self, peer: FixPeer) -> None:
         self._peer = peer
         self._notes = peer.journal.notes("naming")
         self._full_source = SOURCE_PREFIX + peer.session.identity.remote
@@ -72,7 +76,7 @@ class Naming:
         self._kept_tags = kept_tags(
             config.echo_tags, routing=config.routing_ids, is_fix42=peer.is_fix42
         )
-        self.form = Form()
+        self.form = CommandForm()
         self.scope = 0
         self.has_changed = False
 
@@ -88,16 +92,16 @@ class Naming:
             version = await shard.if_up(shard.client.rules_version())
             if version:
                 rules_versions.append(version)
-        last_form = Form(*notes.get(_FORM, ()))
+        last_form = CommandForm(*notes.get(_FORM, ()))
         self.form = last_form
         if min(rules_versions, default=RULES_10) < RULES_10:
-            self.form = Form()
+            self.form = CommandForm()
         elif rules_versions and not has_pending:
             has_own_ids = ctx.config.id_scope == "session"
             has_parties = ctx.config.keep_parties
             has_source = bool(default_of(ctx.home.directory.edition, "fix_order_source"))
             has_identity = has_source or has_own_ids or has_parties
-            self.form = Form(has_identity, has_own_ids, has_parties)
+            self.form = CommandForm(has_identity, has_own_ids, has_parties)
         if self.form != last_form:
             notes.put(_FORM, list(self.form))
             if self._peer.journal.notes("order_sessions"):
@@ -122,7 +126,7 @@ class Naming:
             command.source = self._source
             must_fit = self._peer.ctx.config.reject_long_parties
             if self.form.has_parties:
-                tags = tags_of(message, self._kept_tags, must_fit=must_fit)
+                tags = encode_order_tags(message, self._kept_tags, must_fit=must_fit)
                 if tags:
                     command.tags = tags
         elif not isinstance(command, pb.MassCancel):
@@ -188,6 +192,6 @@ class Naming:
         return symbol
 
 
-def identity(order: AnyReport | api.Order) -> int:
+def fix_order_id(order: AnyReport | api.Order) -> int:
     """OrderID (37): the id under which an order was first accepted."""
     return order.first_order_id or order.order_id

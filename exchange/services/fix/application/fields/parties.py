@@ -17,7 +17,7 @@ import msgspec
 
 from exchange.protocols.fix.codec import Field, FixMessage, clean
 from exchange.protocols.fix.session import FULL_ROUTE
-from exchange.services.fix.application.values import SENT_SYMBOL, RefusalError
+from exchange.services.fix.application.fields.values import SENT_SYMBOL, RefusalError
 
 TAGS_BYTES_MAX = 200
 SOURCE_PREFIX = "fix:"
@@ -43,7 +43,7 @@ _VALUE = re.compile(r"([0-9]{1,5})=([^,]+)")
 _ITEM = re.compile(r"(448)=([^,]+),(\w?),(\d{0,4})|(523)=([^,]+),(\d{0,4})|(526|50|115)=([^,]+)")
 
 
-class Echo(NamedTuple):
+class PartyFields(NamedTuple):
     """The SecondaryClOrdID and Parties fields of a FIX report, each empty if the order has none."""
 
     secondary: list[Field]
@@ -60,12 +60,12 @@ class _Party(msgspec.Struct):
 
 
 def kept_tags(echoed: Iterable[int], *, routing: bool, is_fix42: bool) -> frozenset[int]:
-    """The tags of a session's orders that `tags_of` keeps."""
+    """The tags of a session's orders that `encode_order_tags` keeps."""
     route = [tag for _, tag in FULL_ROUTE] if routing else []
     return _ALWAYS_KEPT.union(echoed, route, FIX42_ROLES if is_fix42 else ())
 
 
-def tags_of(
+def encode_order_tags(
     message: FixMessage, wanted: frozenset[int] = _ALWAYS_KEPT, *, must_fit: bool = True
 ) -> str:
     """Encode the fields of a NewOrderSingle that the engine keeps. Personal data is left out.
@@ -130,7 +130,9 @@ def single_values(tags: str, source: str) -> dict[int, str]:
 
 
 @lru_cache(maxsize=4096)
-def echo(tags: str, source: str, *, is_fix44: bool, names_session: bool, routing: bool) -> Echo:
+def decode_parties(
+    tags: str, source: str, *, is_fix44: bool, names_session: bool, routing: bool
+) -> PartyFields:
     """Decode an order's parties for a report. `names_session` adds its source as a party.
 
     Other interfaces may put any text into `tags`, so only those of FIX orders are read. Header tags
@@ -175,4 +177,4 @@ def echo(tags: str, source: str, *, is_fix44: bool, names_session: bool, routing
         ]
         for sub_id, sub_id_type in party.sub_ids:
             group += [(523, sub_id), (803, sub_id_type)]
-    return Echo(secondary, group)
+    return PartyFields(secondary, group)

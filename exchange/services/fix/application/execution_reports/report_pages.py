@@ -13,10 +13,10 @@ from exchange.client.shards.moved_symbols import without_moves
 from exchange.protocols.gateway_link.reports import AnyReport
 from exchange.services.runtime import Shard
 
-Row = AnyReport | pb.MassCancelReport
+ReportRow = AnyReport | pb.MassCancelReport
 
 
-class Stretch(NamedTuple):
+class ReportStretch(NamedTuple):
     """Consecutive reports from a shard's execution stream, which FIX sessions take in one step.
 
     Sessions share the rows, so nobody may change them.
@@ -28,13 +28,13 @@ class Stretch(NamedTuple):
         arrival_ns: if it begins with an order that has moved to this shard, the time of the move.
     """
 
-    rows: list[Row]
+    rows: list[ReportRow]
     seq: int
     epoch: int
     arrival_ns: int
 
 
-def stretches(shard: Shard, page: Page) -> list[Stretch]:
+def stretches(shard: Shard, page: Page) -> list[ReportStretch]:
     """Split a page where moved orders arrive. Its reports are changed, so it cannot be reused."""
     page_stretches = []
     parts: Sequence[tuple[int, Page]] = [(0, page)]
@@ -43,12 +43,12 @@ def stretches(shard: Shard, page: Page) -> list[Stretch]:
     for arrival_ns, part in parts:
         reports: Sequence[AnyReport] = part.reports
         order_reports = without_moves(reports) if shard.name else reports
-        rows: list[Row] = [*order_reports]
+        rows: list[ReportRow] = [*order_reports]
         if part.mass_cancel_reports:
             rows = sorted([*part.mass_cancel_reports, *rows], key=attrgetter("exec_id"))
         id_base = shard.id_base
         if id_base:
             for row in rows:
                 row.exec_id += id_base
-        page_stretches.append(Stretch(rows, part.seq, part.header.epoch, arrival_ns))
+        page_stretches.append(ReportStretch(rows, part.seq, part.header.epoch, arrival_ns))
     return page_stretches

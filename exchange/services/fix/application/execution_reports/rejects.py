@@ -6,8 +6,8 @@ import uuid
 
 from exchange.model.reject import RejectReason as R
 from exchange.protocols.fix.codec import Field, FixMessage
-from exchange.services.fix.application.peer import Peer
-from exchange.services.fix.application.values import SENT_SYMBOL, STALE
+from exchange.services.fix.application.fields.values import SENT_SYMBOL, STALE
+from exchange.services.fix.application.peer import FixPeer
 
 OTHER = 99
 # The engine's reject reasons, by the OrdRejReason (103) that reports them.
@@ -53,13 +53,13 @@ _CXL_REJ_REASON: dict[int, int] = {
 _MASS_REJ_REASON: dict[int, int] = {R.INSTRUCTION_NOT_SUPPORTED: 0, R.UNKNOWN_SYMBOL: 1}
 
 
-def gateway_id() -> str:
+def new_report_id() -> str:
     """A unique id for a report that no event of the exchange stands behind."""
     return f"G{uuid.uuid4().hex[1:]}"
 
 
-def no_order(
-    peer: Peer, request: FixMessage, exec_type: str, reason: int, text: str
+def missing_order_fields(
+    peer: FixPeer, request: FixMessage, exec_type: str, reason: int, text: str
 ) -> list[Field]:
     """The fields of an ExecutionReport about an order that does not exist."""
     get = request.get
@@ -83,7 +83,7 @@ def no_order(
 
 
 def reject(
-    peer: Peer,
+    peer: FixPeer,
     request: FixMessage,
     reason: int,
     text: str,
@@ -93,11 +93,11 @@ def reject(
     status: str = "8",
 ) -> None:
     """Send the rejection of a request. `event` is its sequence number at the exchange, if any."""
-    report_id = event or gateway_id()
+    report_id = event or new_report_id()
     match request[35]:
         case "D":
             echoed = ((tag, request.get(tag)) for tag in peer.config.echo_tags)
-            body = no_order(peer, request, "8", reason, text)
+            body = missing_order_fields(peer, request, "8", reason, text)
             peer.reply(request, "8", (17, report_id), *body, *echoed)
         case "F" | "G" as msg_type:
             peer.reply(

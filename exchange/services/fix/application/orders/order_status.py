@@ -7,23 +7,26 @@ from exchange.api.v1.order_history_service_pb2 import GetOrderRecordRequest
 from exchange.client import ClientError, NotFoundError
 from exchange.model.enums import CancelReason
 from exchange.protocols.fix.codec import Field, FixMessage
-from exchange.services.fix.application import commands
-from exchange.services.fix.application.order_entry import OrderEntry
-from exchange.services.fix.application.peer import Desk, Peer
-from exchange.services.fix.application.rejects import gateway_id, no_order
-from exchange.services.fix.application.values import SIDES, RefusalError, choice, scales
+from exchange.services.fix.application.execution_reports.rejects import (
+    missing_order_fields,
+    new_report_id,
+)
+from exchange.services.fix.application.fields.values import SIDES, RefusalError, choice, scales
+from exchange.services.fix.application.orders.order_entry import FixOrderEntry
+from exchange.services.fix.application.peer import FixPeer, FixRequestHandler
+from exchange.services.fix.application.translation import commands
 from exchange.services.runtime import Permission
 from exchange.services.runtime.peers.order_history import OrderHistory, displayed
 
 REPORTS_AT_ONCE = 200
 
 
-class OrderStatus(Desk):
+class OrderStatusHandler(FixRequestHandler):
     """Answers FIX order status requests for any of the member's orders, however entered."""
 
     permissions = dict.fromkeys(("H", "AF"), Permission.MEMBER_READ)
 
-    def __init__(self, peer: Peer, orders: OrderEntry) -> None:
+    def __init__(self, peer: FixPeer, orders: FixOrderEntry) -> None:
         super().__init__(peer)
         self._orders = orders
         self._reporter = orders.executions.reporter
@@ -45,7 +48,7 @@ class OrderStatus(Desk):
             self._report_no_order(message, str(error), (790, message.get(790)))
 
     async def _status(self, message: FixMessage) -> None:
-        cl_ord_id, order_id = commands.target(message, 11)
+        cl_ord_id, order_id = commands.target_order_ids(message, 11)
         await self._orders.settle()
         query = self._orders.naming.lookup(cl_ord_id, order_id, message)
         request = GetOrderRecordRequest(
@@ -91,5 +94,5 @@ class OrderStatus(Desk):
                 await peer.pace()
 
     def _report_no_order(self, message: FixMessage, text: str, *extra: Field) -> None:
-        body = no_order(self.peer, message, "I", REJECT_REASON_UNKNOWN_ORDER, text)
-        self.peer.reply(message, "8", (17, gateway_id()), *extra, *body)
+        body = missing_order_fields(self.peer, message, "I", REJECT_REASON_UNKNOWN_ORDER, text)
+        self.peer.reply(message, "8", (17, new_report_id()), *extra, *body)

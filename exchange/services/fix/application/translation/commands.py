@@ -21,8 +21,7 @@ from exchange.model.orders.term_table import LOW_FLAGS, NAMED_TERMS, Term, TermU
 from exchange.protocols.fix.codec import FIX42, FixMessage, timestamp_ns, whole_number
 from exchange.protocols.fix.tags import TERM_TAGS, Tag, named
 from exchange.protocols.gateway_link.commands import PlainCancel, PlainOrder, PlainReplace
-from exchange.services.fix.application.listings import Listings
-from exchange.services.fix.application.values import (
+from exchange.services.fix.application.fields.values import (
     CAPACITIES,
     FLAGS,
     ORD_TYPES,
@@ -39,6 +38,7 @@ from exchange.services.fix.application.values import (
     scales,
     units,
 )
+from exchange.services.fix.application.instruments.listings import ListingResolver
 from exchange.services.fix.field_tables import AFTER_HOURS, SESSION_TAG
 
 _TRIGGER_TAGS = frozenset({1101, 1102, 1107, 1109})
@@ -91,7 +91,7 @@ class LiveOrder(msgspec.Struct, frozen=True, gc=False):
 
 
 def new_order(
-    message: FixMessage, instrument: Instrument, listings: Listings
+    message: FixMessage, instrument: Instrument, listings: ListingResolver
 ) -> PlainOrder | pb.NewOrder:
     """Translate a NewOrderSingle. An ordinary one starts from a cached template."""
     get = message.get
@@ -321,11 +321,11 @@ def _add_trigger(
 def cancel(message: FixMessage) -> PlainCancel:
     """Translate an OrderCancelRequest."""
     cl_ord_id = message[11]
-    orig_cl_ord_id, order_id = target(message, 41)
+    orig_cl_ord_id, order_id = target_order_ids(message, 41)
     return PlainCancel(cl_ord_id, orig_cl_ord_id, order_id)
 
 
-def target(message: FixMessage, tag: int) -> tuple[str, int]:
+def target_order_ids(message: FixMessage, tag: int) -> tuple[str, int]:
     """The client order id in `tag` that names a request's order, or else its OrderID (37).
 
     Returns both, with "" or 0 for the one that is not used.
@@ -373,7 +373,7 @@ def replace(
     for tag, value in ((38, new.order_qty), (44, new.price or new.terms.peg_limit)):
         if tag in message and not value:  # The API would take 0 for "unchanged".
             raise RefusalError(f"{named(tag)} must not be 0 in a replace")
-    orig_cl_ord_id, order_id = target(message, 41)
+    orig_cl_ord_id, order_id = target_order_ids(message, 41)
     command = pb.ReplaceOrder(
         cl_ord_id=new.cl_ord_id,
         orig_cl_ord_id=orig_cl_ord_id,
@@ -402,7 +402,7 @@ def plain_replace(message: FixMessage, new: PlainOrder, order: LiveOrder) -> Pla
     is_restated = _fixed_terms(new) == _fixed_terms(order) and new.account in {"", order.account}
     if not (is_restated and new.order_qty and new.price):
         return None
-    orig_cl_ord_id, order_id = target(message, 41)
+    orig_cl_ord_id, order_id = target_order_ids(message, 41)
     return PlainReplace(
         new.cl_ord_id,
         orig_cl_ord_id,

@@ -18,15 +18,20 @@ from exchange.client import OverloadedError, UnavailableError
 from exchange.client.feeds.local_book import Level
 from exchange.model.market.instrument import Instrument
 from exchange.protocols.fix.codec import Field, FixMessage, timestamp
-from exchange.services.fix.application.listings import entry_blocks
-from exchange.services.fix.application.peer import Desk, Peer
-from exchange.services.fix.application.perpetuals import (
+from exchange.services.fix.application.fields.values import (
+    RefusalError,
+    decimal,
+    price_text,
+    scales,
+)
+from exchange.services.fix.application.instruments.listings import entry_blocks
+from exchange.services.fix.application.instruments.perpetuals import (
     ENTRY_TYPES,
     OPEN_INTEREST,
     POLL_S,
     market_entries,
 )
-from exchange.services.fix.application.values import RefusalError, decimal, price_text, scales
+from exchange.services.fix.application.peer import FixPeer, FixRequestHandler
 from exchange.services.runtime import Permission
 
 DEPTH_MAX = 1000
@@ -53,7 +58,7 @@ Entries = dict[Key, tuple[int, int, int]]
 """Price, quantity and number of orders."""
 
 
-class MarketData(Desk):
+class MarketDataHandler(FixRequestHandler):
     """Answers FIX MarketDataRequests with snapshots and incremental refreshes."""
 
     permissions = dict.fromkeys("V", Permission.PUBLIC)
@@ -112,7 +117,7 @@ async def _follow(views: list[_InstrumentView]) -> None:
 class _InstrumentView:
     """The book, trades and statistics of one instrument, as sent for one MarketDataRequest."""
 
-    def __init__(self, peer: Peer, request: FixMessage, instrument: Instrument) -> None:
+    def __init__(self, peer: FixPeer, request: FixMessage, instrument: Instrument) -> None:
         self._peer = peer
         self._name = request[262]
         self._types = set(request.every(269))

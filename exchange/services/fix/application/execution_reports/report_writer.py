@@ -20,11 +20,13 @@ from exchange.protocols.fix.codec import Field, clean, fields, timestamp
 from exchange.protocols.fix.layout import TemplateField, TemplateFieldKind, Writer, writer
 from exchange.protocols.fix.session import FULL_ROUTE, reverse_route
 from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
-from exchange.services.fix.application.naming import identity
-from exchange.services.fix.application.parties import single_values
-from exchange.services.fix.application.peer import Peer
-from exchange.services.fix.application.rejects import ORD_REJ_REASON, OTHER, gateway_id
-from exchange.services.fix.application.values import (
+from exchange.services.fix.application.execution_reports.rejects import (
+    ORD_REJ_REASON,
+    OTHER,
+    new_report_id,
+)
+from exchange.services.fix.application.fields.parties import single_values
+from exchange.services.fix.application.fields.values import (
     CAPACITIES,
     FLAGS,
     ORD_TYPES,
@@ -37,6 +39,8 @@ from exchange.services.fix.application.values import (
     price_text,
     scales,
 )
+from exchange.services.fix.application.peer import FixPeer
+from exchange.services.fix.application.translation.order_ids import fix_order_id
 from exchange.services.fix.field_tables import AFTER_HOURS
 
 ORD_STATUS: dict[int, str] = {
@@ -95,7 +99,7 @@ _SymbolAndUnits = tuple[str, PriceScale, int]
 """Symbol, price scale and quantity decimals. A plain tuple, because each log entry makes one."""
 
 
-class Adjustment(NamedTuple):
+class OrderAdjustment(NamedTuple):
     """How much lower FIX reports an order's quantities and notional than the API does.
 
     Busts and corrections before rules version 10 cause this, and so does a replace down to the
@@ -135,13 +139,13 @@ def commission(report: AnyReport) -> list[Field]:
     return [(12, report.commission), (13, 3), (479, report.commission_currency)]
 
 
-class Reporter:
+class ExecutionReportWriter:
     """Writes and sends the ExecutionReports of one FIX session.
 
     Native code writes the ordinary reports. It must give the same bytes as the Python code here.
     """
 
-    def __init__(self, peer: Peer) -> None:
+    def __init__(self, peer: FixPeer) -> None:
         self._peer = peer
         self._write = peer.write
         self._is_native = bool(NATIVE) and peer.config.time_precision == "ms"
@@ -164,9 +168,9 @@ class Reporter:
             for key in list(notes):
                 notes.put(key, None)
 
-    def adjustment(self, order_id: int) -> Adjustment:
+    def adjustment(self, order_id: int) -> OrderAdjustment:
         """How an order's figures differ between FIX and the API."""
-        return Adjustment(*self._adjustments.get(order_id, ()))
+        return OrderAdjustment(*self._adjustments.get(order_id, ()))
 
     def has_terms(self, order_id: int) -> bool:
         """Whether an open order of this session has terms beyond price, quantity and flags."""
@@ -174,7 +178,7 @@ class Reporter:
 
     def note_terms(self, report: AnyReport) -> None:
         """Remember an order's terms, which the API reports only when they change."""
-        self._terms.put(identity(report), report.terms.SerializeToString())
+        self._terms.put(fix_order_id(report), report.terms.SerializeToString())
 
     def observe(self, report: AnyReport) -> None:
         """Update the adjustment of any of the member's orders, even one not reported here."""
@@ -186,18 +190,18 @@ class Reporter:
             if report.exec_type == api.EXEC_TYPE_TRADE_CORRECT:
                 undone_qty = report.former_last_qty - undone_qty
                 undone_notional = report.former_last_qty * report.former_last_px - undone_notional
-            old = self.adjustment(identity(report))
+            old = self.adjustment(fix_order_id(report))
             declined_qty = old.order_qty + (undone_qty if report.leaves_qty else 0)
-            new = Adjustment(
+            new = OrderAdjustment(
                 cum_qty=old.cum_qty + undone_qty,
                 notional=str(int(old.notional) + undone_notional),
                 order_qty=declined_qty,
             )
-            self._adjustments.put(identity(report), new)
+            self._adjustments.put(fix_order_id(report), new)
         elif report.cancel_reason == api.CANCEL_REASON_REPLACED_TO_CUM_QTY:
-            old = self.adjustment(identity(report))
+            old = self.adjustment(fix_order_id(report))
             declined_qty = report.order_qty - report.cum_qty + old.cum_qty
-            self._adjustments.put(identity(report), old._replace(order_qty=declined_qty))
+            self._adjustments.put(fix_order_id(report), old._replace(order_qty=declined_qty))
 
     def report(self, report: AnyReport) -> None:
         """Send the ExecutionReport of an event."""
@@ -225,8 +229,8 @@ class Reporter:
         else:
             self.observe(report)
             self._send(report, self._change_fields(report, exec_type) + self._order_fields(report))
-        if not report.leaves_qty and identity(report) in self._terms:
-            self._terms.put(identity(report), None)
+        if not report.leaves_qty and fix_order_id(report) in self._terms:
+            self._terms.put(fix_order_id(report), None)
 
     def status(
         self,
@@ -239,7 +243,7 @@ class Reporter:
 
         `units` gives its price scale and quantity decimals, if they are not the instrument's today.
         """
-        head = fields((17, gateway_id()), (150, exec_type), *extra)
+        head = fields((17, new_report_id()), (150, exec_type), *extra)
         self._send(order, head + self._order_fields(order, order.terms, units=units))
 
     def _send(self, order: OrderState, body: str) -> None:
@@ -350,9 +354,9 @@ class Reporter:
 
     def _report_trade_amendment(self, report: AnyReport, exec_type: str) -> None:
         """Report a bust (H) or correction (G), and restate the order if it frees quantity."""
-        declined_before = self.adjustment(identity(report)).order_qty
+        declined_before = self.adjustment(fix_order_id(report)).order_qty
         self.observe(report)
-        declined_after = self.adjustment(identity(report)).order_qty
+        declined_after = self.adjustment(fix_order_id(report)).order_qty
         if not (report.revised and report.leaves_qty):
             freed_qty = max(0, declined_after - declined_before)
         elif exec_type == "H":
@@ -457,7 +461,7 @@ class Reporter:
         return f"{text}44={price_text(price, price_scale)}\x01" if price else text
 
     def _adjusted(self, order: OrderState) -> _AdjustedOrder:
-        adjustment = self.adjustment(identity(order))
+        adjustment = self.adjustment(fix_order_id(order))
         cum_qty = order.cum_qty - adjustment.cum_qty
         order_qty = max(order.order_qty - adjustment.order_qty, cum_qty)
         avg_px = 0
@@ -539,7 +543,7 @@ _NOT_WRITTEN = (
 def _native_writer(exec_type: int, flags: int, is_fix44: bool) -> Writer | None:  # noqa: FBT001 - a cache key
     """Build the native writer for one kind of report, or return None if there is none.
 
-    Its table must give the bytes that `Reporter.report` writes in Python.
+    Its table must give the bytes that `ExecutionReportWriter.report` writes in Python.
     The writer's arguments 0 and 1 are the symbol and the encoded parties.
     """
     tail: list[TemplateField] = []

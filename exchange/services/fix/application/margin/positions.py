@@ -6,10 +6,10 @@ import time
 
 from exchange.api.v1 import perpetual_service_pb2 as pb
 from exchange.protocols.fix.codec import Field, FixMessage
-from exchange.services.fix.application.peer import Desk, Peer
-from exchange.services.fix.application.perpetuals import pairs
-from exchange.services.fix.application.rejects import gateway_id
-from exchange.services.fix.application.values import RefusalError, choice
+from exchange.services.fix.application.execution_reports.rejects import new_report_id
+from exchange.services.fix.application.fields.values import RefusalError, choice
+from exchange.services.fix.application.instruments.perpetuals import pairs
+from exchange.services.fix.application.peer import FixPeer, FixRequestHandler
 from exchange.services.runtime import Permission
 
 MODES = {"C": pb.MARGIN_MODE_CROSS, "I": pb.MARGIN_MODE_ISOLATED}
@@ -18,18 +18,18 @@ _VALID, _INVALID, _NONE_FOUND = range(3)
 _COMPLETED, _REJECTED = 0, 2
 
 
-def account_of(peer: Peer, request: FixMessage) -> str:
+def account_of(peer: FixPeer, request: FixMessage) -> str:
     """Account (1), or the login's default."""
     return request.get(1) or peer.login.principal.account or peer.first_account()
 
 
-def holder(peer: Peer, request: FixMessage) -> list[Field]:
+def holder(peer: FixPeer, request: FixMessage) -> list[Field]:
     """The member as the executing firm, and the account."""
     party = (448, peer.login.principal.member), (447, "D"), (452, 1)
     return [(453, 1), *party, (1, account_of(peer, request)), (581, 1)]
 
 
-class Positions(Desk):
+class PositionReportHandler(FixRequestHandler):
     """Answers a FIX RequestForPositions with an account's positions in perpetuals."""
 
     permissions = dict.fromkeys(["AN"], Permission.MEMBER_READ)
@@ -62,7 +62,7 @@ class Positions(Desk):
         self._answer(message, "AO", (728, _INVALID), (729, _REJECTED), (58, error))
 
     def _answer(self, request: FixMessage, msg_type: str, *body: Field) -> None:
-        ids = (721, gateway_id()), (710, request[710])
+        ids = (721, new_report_id()), (710, request[710])
         self.peer.reply(request, msg_type, *ids, *holder(self.peer, request), *body)
 
 

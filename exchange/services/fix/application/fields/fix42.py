@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Container
 
 from exchange.protocols.fix.codec import SOH
-from exchange.services.fix.application.parties import FIX42_ROLES
+from exchange.services.fix.application.fields.parties import FIX42_ROLES
 
 Fields = dict[int, str]
 

@@ -9,11 +9,11 @@ from msgspec.structs import replace
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.protocols.fix.codec import FixMessage
-from exchange.services.fix.application.commands import LiveOrder, is_same_type
-from exchange.services.fix.application.values import TRIGGER_SOURCES
+from exchange.services.fix.application.fields.values import TRIGGER_SOURCES
+from exchange.services.fix.application.translation.commands import LiveOrder, is_same_type
 
 
-def conversion(
+def conversion_terms(
     message: FixMessage, new: pb.NewOrder, order: LiveOrder, now: api.Order | None
 ) -> api.ChangedTerms:
     """The type, time in force and expiry that a replace changes; empty if it changes none.
@@ -35,7 +35,7 @@ def conversion(
     return changed
 
 
-def converted(
+def apply_conversion(
     changed: api.ChangedTerms, order: LiveOrder, now: api.Order | None
 ) -> tuple[LiveOrder, api.Order | None]:
     """Copies of the order after a conversion, with which the rest of the replace is compared."""

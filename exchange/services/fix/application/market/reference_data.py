@@ -9,11 +9,11 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.notation.price_scale import PriceScale
 from exchange.protocols.fix.codec import Field, FixMessage
 from exchange.rpc.translate.instrument_terms import further_shares
-from exchange.services.fix.application.listings import KINDS
-from exchange.services.fix.application.peer import Desk
-from exchange.services.fix.application.perpetuals import terms_text
-from exchange.services.fix.application.rejects import gateway_id
-from exchange.services.fix.application.values import RefusalError, choice, decimal, scales
+from exchange.services.fix.application.execution_reports.rejects import new_report_id
+from exchange.services.fix.application.fields.values import RefusalError, choice, decimal, scales
+from exchange.services.fix.application.instruments.listings import KINDS
+from exchange.services.fix.application.instruments.perpetuals import terms_text
+from exchange.services.fix.application.peer import FixRequestHandler
 from exchange.services.runtime import Permission
 
 SECURITIES_PER_MESSAGE = 100
@@ -31,7 +31,7 @@ _STATUS: dict[int, tuple[int, int]] = {
 }
 
 
-class ReferenceData(Desk):
+class ReferenceDataHandler(FixRequestHandler):
     """Answers FIX requests for security lists, definitions and status, and session status."""
 
     permissions = dict.fromkeys("xceg", Permission.PUBLIC)
@@ -109,12 +109,12 @@ class ReferenceData(Desk):
             found, text = [], str(error)
         total = (393, len(found) if peer.is_fix42 else None)
         if not found:
-            peer.send("d", (320, request[320]), (322, gateway_id()), (323, 6), total, (58, text))
+            peer.send("d", (320, request[320]), (322, new_report_id()), (323, 6), total, (58, text))
         kind = 4 if is_list and (peer.is_fix42 or not peer.is_fix44) else 1  # 4.4 has no 4
         asked_at = time.monotonic()
         for instrument in found:
             body = await self._security(instrument, asked_at, is_definition=True)
-            peer.send("d", (320, request[320]), (322, gateway_id()), (323, kind), total, *body)
+            peer.send("d", (320, request[320]), (322, new_report_id()), (323, kind), total, *body)
             await peer.pace()
 
     async def _list(self, request: FixMessage) -> None:
@@ -127,7 +127,7 @@ class ReferenceData(Desk):
         is_supported = kind in {"0", "1", "4"}
         if not (found and is_supported):
             peer.send(
-                "y", (320, request[320]), (322, gateway_id()), (560, 2 if is_supported else 1)
+                "y", (320, request[320]), (322, new_report_id()), (560, 2 if is_supported else 1)
             )
             return
         asked_at = time.monotonic()
@@ -135,7 +135,7 @@ class ReferenceData(Desk):
             part = found[start : start + SECURITIES_PER_MESSAGE]
             peer.send(
                 "y",
-                *((320, request[320]), (322, gateway_id()), (560, 0), (393, len(found))),
+                *((320, request[320]), (322, new_report_id()), (560, 0), (393, len(found))),
                 *((893, "Y" if part[-1] is found[-1] else "N"), (146, len(part))),
                 *[field for each in part for field in await self._security(each, asked_at)],
             )

@@ -20,7 +20,7 @@ last, whose time is the row's.
 """
 
 
-class Change(msgspec.Struct, array_like=True, gc=False):
+class SessionCommit(msgspec.Struct, array_like=True, gc=False):
     """One commit to a FIX session: its sequence numbers, new messages and changed notes.
 
     It applies only to the session's revision `base`. The redo log stores it in this layout.
@@ -41,7 +41,7 @@ class Change(msgspec.Struct, array_like=True, gc=False):
     notes: Sequence[tuple[str, int, bytes | None]]
 
 
-class Rows(NamedTuple):
+class TransactionRows(NamedTuple):
     """The SQL parameters of one transaction of the FIX session store, by statement."""
 
     sessions: list[tuple[object, ...]]
@@ -50,12 +50,12 @@ class Rows(NamedTuple):
     new_notes: list[tuple[object, ...]]
 
 
-def rows_of(changes: Iterable[Change]) -> Rows:
+def rows_of(changes: Iterable[SessionCommit]) -> TransactionRows:
     """Merge each session's consecutive changes."""
-    by_session: defaultdict[str, list[Change]] = defaultdict(list)
+    by_session: defaultdict[str, list[SessionCommit]] = defaultdict(list)
     for change in changes:
         by_session[change.comp_id].append(change)
-    rows = Rows([], [], [], [])
+    rows = TransactionRows([], [], [], [])
     for name, own in by_session.items():
         last = own[-1]
         numbers = last.generation, last.reset_s, last.next_in, last.next_out, last.event_seq
@@ -71,7 +71,7 @@ def rows_of(changes: Iterable[Change]) -> Rows:
     return rows
 
 
-def _log_rows(changes: list[Change]) -> Iterator[tuple[Change, list[Entry]]]:
+def _log_rows(changes: list[SessionCommit]) -> Iterator[tuple[SessionCommit, list[Entry]]]:
     entries: list[Entry] = []
     for change, later in zip(changes, [*changes[1:], None], strict=False):
         entries += change.entries

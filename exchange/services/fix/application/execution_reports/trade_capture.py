@@ -16,17 +16,22 @@ from exchange.model.store.shards import id_base, shard_number
 from exchange.model.units import TIMESTAMP_MAX_NS
 from exchange.protocols.fix.codec import Field, FixMessage, timestamp_ns
 from exchange.protocols.fix.tags import Tag
-from exchange.services.fix.application.commands import end_of_day_ns
-from exchange.services.fix.application.naming import identity
-from exchange.services.fix.application.peer import Desk
-from exchange.services.fix.application.reports import EXEC_TYPES, commission, exec_id, fill_id
-from exchange.services.fix.application.values import (
+from exchange.services.fix.application.execution_reports.report_writer import (
+    EXEC_TYPES,
+    commission,
+    exec_id,
+    fill_id,
+)
+from exchange.services.fix.application.fields.values import (
     RefusalError,
     choice,
     decimal,
     price_text,
     scales,
 )
+from exchange.services.fix.application.peer import FixRequestHandler
+from exchange.services.fix.application.translation.commands import end_of_day_ns
+from exchange.services.fix.application.translation.order_ids import fix_order_id
 from exchange.services.runtime import Permission, Shard, lookups
 from exchange.services.runtime.peers.order_history import OrderHistory, displayed
 
@@ -47,7 +52,7 @@ _ACCEPTED, _COMPLETED, _REJECTED = range(3)
 _PAGE_ROWS = 500
 
 
-class TradeCapture(Desk):
+class TradeCaptureHandler(FixRequestHandler):
     """Answers FIX TradeCaptureReportRequests with the member's past and live trades."""
 
     permissions = dict.fromkeys(("AD",), Permission.MEMBER_READ)
@@ -164,7 +169,7 @@ class TradeCapture(Desk):
 
     def _side(self, report: ExecutionReport) -> list[Field]:
         kept = self.peer.parties(report.tags, report.source, names_session=True)
-        order: list[Field] = [(37, identity(report)), (11, report.cl_ord_id), *kept.secondary]
+        order: list[Field] = [(37, fix_order_id(report)), (11, report.cl_ord_id), *kept.secondary]
         account: list[Field] = [*kept.parties, (1, report.account), *commission(report)]
         account.append((58, forced_cause(report).upper() or None))
         return order + account if self.peer.is_fix44 else account + order
@@ -176,7 +181,7 @@ def _matches(report: ExecutionReport, period: range, wanted: dict[str, str]) -> 
         and report.transact_time.ToNanoseconds() in period
         and all(
             str(getattr(report, name)) == value
-            or (name == "order_id" and str(identity(report)) == value)
+            or (name == "order_id" and str(fix_order_id(report)) == value)
             for name, value in wanted.items()
         )
     )

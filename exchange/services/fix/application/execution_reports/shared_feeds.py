@@ -20,8 +20,12 @@ from exchange.cancellation import cancel_until_done
 from exchange.client import AsyncClient, ClientError, OverloadedError, UnavailableError
 from exchange.client.orders.report_tail import report_pages
 from exchange.model.orders.forced import FORCED_SOURCES
-from exchange.services.fix.application.peer import Login, Peer
-from exchange.services.fix.application.report_pages import Row, Stretch, stretches
+from exchange.services.fix.application.execution_reports.report_pages import (
+    ReportRow,
+    ReportStretch,
+    stretches,
+)
+from exchange.services.fix.application.peer import FixLogin, FixPeer
 from exchange.services.runtime import Context, Shard
 
 RETRY_S = 0.5
@@ -35,28 +39,28 @@ _TRADE_AMENDMENTS = frozenset({api.EXEC_TYPE_TRADE_CANCEL, api.EXEC_TYPE_TRADE_C
 Key = TypeVar("Key", int, str)
 
 
-class Reader(Protocol):
+class ReportReader(Protocol):
     """A FIX session as a shared report feed sees it: the receiver of execution reports.
 
     It checks for itself whether a report concerns it.
     """
 
-    peer: Peer
+    peer: FixPeer
 
-    def take_now(self, shard: Shard, stretch: Stretch) -> bool:
+    def take_now(self, shard: Shard, stretch: ReportStretch) -> bool:
         """Report a stretch at once, or return False if that needs waiting."""
 
 
-class Index(dict[Key, list[Reader]]):
+class ReportReaderIndex(dict[Key, list[ReportReader]]):
     """FIX sessions by order session id or client order id. A key nearly always has only one."""
 
-    def add(self, key: Key, reader: Reader) -> None:
+    def add(self, key: Key, reader: ReportReader) -> None:
         """Add a session under a key, unless it is there."""
         readers = self.setdefault(key, [])
         if reader not in readers:
             readers.append(reader)
 
-    def remove(self, key: Key, reader: Reader) -> None:
+    def remove(self, key: Key, reader: ReportReader) -> None:
         """Remove a session from a key, which must have it."""
         readers = self[key]
         readers.remove(reader)
@@ -64,7 +68,7 @@ class Index(dict[Key, list[Reader]]):
             del self[key]
 
 
-class Member:
+class MemberFeeds:
     """The execution report feeds that a member's FIX sessions share, and their routing indexes.
 
     Logins that are limited to an account have their own.
@@ -80,11 +84,11 @@ class Member:
         self.ctx = ctx
         self.copied = copied
         self.account = account
-        self.owners: Index[int] = Index()
-        self.askers: Index[str] = Index()
-        self._feeds: dict[tuple[Shard, str], Feed] = {}
+        self.owners: ReportReaderIndex[int] = ReportReaderIndex()
+        self.askers: ReportReaderIndex[str] = ReportReaderIndex()
+        self._feeds: dict[tuple[Shard, str], SharedReportFeed] = {}
 
-    def join(self, shard: Shard, reader: Reader, source_prefix: str) -> Follower:
+    def join(self, shard: Shard, reader: ReportReader, source_prefix: str) -> FeedSubscription:
         """Subscribe a session to a shard's feed, which is started if there is none.
 
         With a prefix, reports about orders of other sources may be left out.
@@ -92,7 +96,7 @@ class Member:
         feed = self._feeds.get((shard, source_prefix))
         if feed is None or feed.has_ended:
             client = reader.peer.shared(shard)
-            feed = Feed(self, shard, client, source_prefix)
+            feed = SharedReportFeed(self, shard, client, source_prefix)
             self._feeds[shard, source_prefix] = feed
         return feed.add(reader)
 
@@ -105,21 +109,21 @@ class _Audience(NamedTuple):
     copied_member: str
 
 
-class MemberReports:
+class MemberFeedRegistry:
     """The FIX gateway's registry of shared report feeds, for the members that have a session."""
 
     def __init__(self, ctx: Context[Any]) -> None:
         self._ctx = ctx
-        self._members: WeakValueDictionary[_Audience, Member] = WeakValueDictionary()
+        self._members: WeakValueDictionary[_Audience, MemberFeeds] = WeakValueDictionary()
 
-    def of(self, login: Login) -> Member:
+    def of(self, login: FixLogin) -> MemberFeeds:
         """The feeds that a login shares with all others that may see the same reports."""
         audience = _Audience(login.principal.member, login.principal.account, login.copied_member)
-        new_feeds = Member(self._ctx, audience.copied_member, audience.account)
+        new_feeds = MemberFeeds(self._ctx, audience.copied_member, audience.account)
         return self._members.setdefault(audience, new_feeds)
 
 
-class Follower:
+class FeedSubscription:
     """One FIX session's subscription to a shared report feed, with its backlog.
 
     Attributes:
@@ -127,17 +131,17 @@ class Follower:
         is_dropped: the feed adds nothing more.
     """
 
-    def __init__(self, feed: Feed, reader: Reader) -> None:
+    def __init__(self, feed: SharedReportFeed, reader: ReportReader) -> None:
         self.feed = feed
         self.reader = reader
-        self.backlog: deque[Stretch] = deque()
+        self.backlog: deque[ReportStretch] = deque()
         self.is_dropped = False
         self._journal = reader.peer.journal
         self._backlog_size = 0
         self._is_caught_up = False
         self._wake = asyncio.Event()
 
-    def put(self, stretch: Stretch) -> None:
+    def put(self, stretch: ReportStretch) -> None:
         """Hand over reports, before the feed's position moves past them."""
         if self._is_caught_up:
             try:
@@ -154,7 +158,7 @@ class Follower:
             self.backlog.append(stretch)
             self._backlog_size += len(stretch.rows) or 1
 
-    async def next(self) -> Stretch | None:
+    async def next(self) -> ReportStretch | None:
         """The next stretch of the backlog, after all earlier ones were taken; None if dropped."""
         while not (self.backlog or self.is_dropped):
             self._is_caught_up = True
@@ -181,7 +185,7 @@ class Follower:
         self._wake.set()
 
 
-class Feed:
+class SharedReportFeed:
     """One execution stream of a member and shard, whose reports go to several FIX sessions.
 
     It has the rights of the session that started it, and ends with its last subscription. If the
@@ -194,7 +198,7 @@ class Feed:
         started: set once `seq` is known, or the feed has ended.
     """
 
-    def __init__(self, member: Member, shard: Shard, client: AsyncClient, prefix: str) -> None:
+    def __init__(self, member: MemberFeeds, shard: Shard, client: AsyncClient, prefix: str) -> None:
         self.shard = shard
         self.seq = 0
         self.has_ended = False
@@ -202,20 +206,20 @@ class Feed:
         self._member = member
         self._client = client
         self._source_prefix = prefix
-        self._subscriptions: dict[Reader, Follower] = {}
-        self._drop_copies: list[Reader] = []
+        self._subscriptions: dict[ReportReader, FeedSubscription] = {}
+        self._drop_copies: list[ReportReader] = []
         self.epoch = -1
         self._task = member.ctx.spawn(self._run())
 
-    def add(self, reader: Reader) -> Follower:
+    def add(self, reader: ReportReader) -> FeedSubscription:
         """Collect a session's reports from now on."""
-        subscription = Follower(self, reader)
+        subscription = FeedSubscription(self, reader)
         self._subscriptions[reader] = subscription
         if reader.peer.login.drop_copy:
             self._drop_copies.append(reader)
         return subscription
 
-    def remove(self, follower: Follower) -> None:
+    def remove(self, follower: FeedSubscription) -> None:
         """Remove a subscription that has been dropped, and end the feed if it was the last."""
         del self._subscriptions[follower.reader]
         if follower.reader.peer.login.drop_copy:
@@ -265,11 +269,11 @@ class Feed:
                     self._hand_over(stretch, routed)
                 self.started.set()
 
-    def _route(self, rows: list[Row]) -> dict[Reader, list[Row]]:
+    def _route(self, rows: list[ReportRow]) -> dict[ReportReader, list[ReportRow]]:
         """Sort reports by the sessions that they may concern. Drop copies get all of them."""
         owners = self._member.owners
         askers = self._member.askers
-        routed: dict[Reader, list[Row]] = {}
+        routed: dict[ReportReader, list[ReportRow]] = {}
         for row in rows:
             if isinstance(row, MassCancelReport):
                 readers = askers.get(row.cl_ord_id, [])
@@ -295,7 +299,9 @@ class Feed:
                 routed[reader] = rows
         return routed
 
-    def _hand_over(self, stretch: Stretch, routed: dict[Reader, list[Row]]) -> None:
+    def _hand_over(
+        self, stretch: ReportStretch, routed: dict[ReportReader, list[ReportRow]]
+    ) -> None:
         _, seq, epoch, arrival_ns = stretch
         forks = self.shard.forks
         if forks and any(self.seq < fork.first_seq <= seq for fork in forks):
@@ -304,5 +310,5 @@ class Feed:
         for reader, rows in routed.items():
             subscription = self._subscriptions.get(reader)
             if subscription:
-                subscription.put(Stretch(rows, seq, epoch, arrival_ns))
+                subscription.put(ReportStretch(rows, seq, epoch, arrival_ns))
         self.seq = seq

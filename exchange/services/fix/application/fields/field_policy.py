@@ -12,7 +12,7 @@ from exchange.model.reject import RejectReason
 from exchange.model.versions.rules_version import RULES_12
 from exchange.protocols.fix.codec import CACHED_FIELDS_MAX, FixMessage
 from exchange.protocols.fix.tags import named
-from exchange.services.fix.application.values import RefusalError
+from exchange.services.fix.application.fields.values import RefusalError
 from exchange.services.fix.field_tables import (
     ALWAYS_CHECKED,
     APPLIED,

@@ -11,10 +11,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.model.market.instrument import Instrument
 from exchange.protocols.fix.codec import Field, FixMessage, timestamp_ns
 from exchange.protocols.fix.tags import Tag
-from exchange.services.fix.application.commands import expire_at
-from exchange.services.fix.application.listings import BLOCK_TAGS, Block, entry_blocks
-from exchange.services.fix.application.peer import Peer
-from exchange.services.fix.application.values import (
+from exchange.services.fix.application.fields.values import (
     RefusalError,
     choice,
     price,
@@ -22,6 +19,9 @@ from exchange.services.fix.application.values import (
     scales,
     units,
 )
+from exchange.services.fix.application.instruments.listings import BLOCK_TAGS, Block, entry_blocks
+from exchange.services.fix.application.peer import FixPeer
+from exchange.services.fix.application.translation.commands import expire_at
 
 QUOTE_TYPES = frozenset("iZ")
 ENTRIES_MAX = 500
@@ -58,20 +58,20 @@ class QuoteRequest:
             }
         self._entries, self._command_count = entries, len(self.open)
 
-    def identify(self, peer: Peer) -> None:
+    def identify(self, peer: FixPeer) -> None:
         """Give the entries their listings' symbols, as far as the gateway knows them."""
         for entry, block in self._blocks(peer):
             with suppress(RefusalError):  # `commands` refuses it
                 entry[55] = peer.resolve_now(block).symbol
 
-    def _blocks(self, peer: Peer) -> list[tuple[dict[int, str], Block]]:
+    def _blocks(self, peer: FixPeer) -> list[tuple[dict[int, str], Block]]:
         message = self._message
         if BLOCK_TAGS.isdisjoint(message.tags) or message.get(298, "1") != "1":
             return []
         blocks = entry_blocks(message, 55 if message[35] == "Z" else 299, peer.policy.ignored)
         return [pair for pair in zip(self._entries, blocks, strict=True) if pair[1]]
 
-    async def commands(self, peer: Peer) -> list[pb.NewOrder | pb.MassCancel]:
+    async def commands(self, peer: FixPeer) -> list[pb.NewOrder | pb.MassCancel]:
         """The commands for the exchange. Raises RefusalError if any entry cannot be translated."""
         message, account = self._message, self._message.get(1)
         if not self.open or len(self._entries) > ENTRIES_MAX:
@@ -113,7 +113,7 @@ class QuoteRequest:
             side = {"B": " bid", "S": " offer"}.get(key[-1], "")
             self._problems.append((entry, f"{entry.get(55, 'quotes')}{side}: {problem}"))
 
-    def acknowledge(self, peer: Peer) -> None:
+    def acknowledge(self, peer: FixPeer) -> None:
         """Send the MassQuoteAcknowledgement, which lists the entries with a rejected side."""
         message = self._message
         status: list[Field] = [(297, message[298] if message[35] == "Z" else 0)]
