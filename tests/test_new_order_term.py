@@ -17,9 +17,9 @@ EDITS = [
         TABLE,
         ")\n# fmt: on\nTERMS =",
         """\
-    Term("trial_qty", Unit.QUANTITY, 90, "A trial.", fix=20090, maximum=500, since=12),
-    Term("trial_px", Unit.PRICE, 91, "Another.", rest="trial_price", fix=20091, since=12),
-    Term("trial_id", Unit.ID, 92, "A third.", fix=20092, since=12),
+    Term("trial_qty", TermUnit.QUANTITY, 90, "A trial.", fix=20090, maximum=500, since=12),
+    Term("trial_px", TermUnit.PRICE, 91, "Another.", rest="trial_price", fix=20091, since=12),
+    Term("trial_id", TermUnit.ID, 92, "A third.", fix=20092, since=12),
 """,
     ),
     (

@@ -51,7 +51,7 @@ class DiskOperation(NamedTuple):
 class SimDisk:
     """A simulated node's disk, which loses unflushed writes in a crash.
 
-    It is also the replica's `LogView`, and shows what is flushed.
+    It is also the replica's `JournalView`, and shows what is flushed.
 
     Attributes:
         syncs: False = the mutant that reports as flushed what only the page cache has.

@@ -64,7 +64,7 @@ class Host(Protocol):
 
 
 class SimLoop:
-    """The replica's `Machine`."""
+    """The replica's `NativeLogMachine`."""
 
     def __init__(
         self, world: World, host: Host, machine: LOOP.ReplicationMachine, grant: NativeGrant

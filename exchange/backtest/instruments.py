@@ -54,7 +54,7 @@ class InstrumentKey(NamedTuple):
 
 
 class InstrumentMetadata(msgspec.Struct, frozen=True):
-    """An instrument's metadata in a saved event table. `day` and `layout` are as in `Track`."""
+    """An instrument's metadata in an event table. `day` and `layout` are as in `EventTrack`."""
 
     key: InstrumentKey
     stated: Terms

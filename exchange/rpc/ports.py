@@ -174,7 +174,7 @@ class Orders(NamedTuple):
     bodies: list[bytes]
     counts: list[int]
     owners: list[int]
-    origins: list[Any]  # `access_log.Origin`, which is above this module
+    origins: list[Any]  # `access_log.RequestOrigin`, which is above this module
     arrived_ns: int
 
 

@@ -1,6 +1,6 @@
 """Errors for malformed scenario files.
 
-A difference between a file and an engine is no exception but a result (`run.Difference`). Code that
+A difference between a file and an engine is no exception but a result (`run.Divergence`). Code that
 knows no line raises a `StatementFault`; whoever knows the line turns it into a `MalformedScenario`
 with `located`.
 """

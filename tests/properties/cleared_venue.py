@@ -56,7 +56,7 @@ _MOOT = {"check_successor", "find_investors", "stop_payouts", "allow_payouts"}
 
 
 class ClearedVenue:
-    """Stands in for the log, and for the clearing service's `Agent` and `Sender`."""
+    """Stands in for the log, and for clearing's `ClearingAgent` and `EngineCommandSender`."""
 
     def __init__(self, engine, rules, now_ns, observe, *, has_books=True):
         self.engine, self.now_ns, self._observe = engine, now_ns, observe

@@ -20,7 +20,7 @@ TRANSPORTS = (
     pytest.param(None, id="python"),
     pytest.param(WireFactory, id="native", marks=_UNBUILT),
 )
-"""The values of `wires_of`: for `Channel` and for `NativeChannel`."""
+"""The values of `wires_of`: for `LinkChannel` and for `NativeChannel`."""
 
 
 class Pki:

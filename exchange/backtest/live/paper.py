@@ -256,7 +256,7 @@ class PaperMarket:
             await self._set_open(symbol, is_open=True)
 
     async def quote(self, symbols: Sequence[str], *, prints_volume: bool = True) -> None:
-        """Give opened instruments whose data has no book a bid and an ask; see `SyntheticQuoter`."""
+        """Quote the opened instruments whose data has no book; see `SyntheticQuoter`."""
         for symbol in symbols:
             listed, contract = await self._operator.get_instrument(symbol), self._contracts[symbol]
             read = partial(self._guests, listed, contract)

@@ -143,7 +143,7 @@ class Selection:
 
 
 class InstrumentBlock(NamedTuple):
-    """One block of an instrument's events, as a reader yields it. `layout` is as in `Track`."""
+    """A block of one instrument's events from a reader. `layout` is as in `EventTrack`."""
 
     key: InstrumentKey
     layout: str

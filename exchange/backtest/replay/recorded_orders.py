@@ -28,7 +28,7 @@ class RecordedOrders:
         followers: get the kind, price and quantity of bars, funding, and index and mark prices.
         waiting: while it is not empty, they also get each trade before it is applied.
         new_account: opens an account for recorded orders, where one can have only so many.
-        ignores_unsided_trades: as `Mirror.ignore_unsided_trades`, which native code lacks.
+        ignores_unsided_trades: as `BookMirror.ignore_unsided_trades`, which native code lacks.
     """
 
     def __init__(

@@ -177,30 +177,51 @@ class FlagDeclaration(NamedTuple):
     since: int = RULES_8
 
 
-# fmt: off
 FLAGS = (
-    FlagDeclaration(OrderFlag.POST_ONLY, "post_only", "post_only", "Reject instead of taking liquidity.", "6"),
-    FlagDeclaration(OrderFlag.POST_ONLY_REPRICE, "post_only_reprice", "post_only_reprice",
-         "Move one tick away instead of taking liquidity."),
+    FlagDeclaration(
+        OrderFlag.POST_ONLY, "post_only", "post_only", "Reject instead of taking liquidity.", "6"
+    ),
+    FlagDeclaration(
+        OrderFlag.POST_ONLY_REPRICE,
+        "post_only_reprice",
+        "post_only_reprice",
+        "Move one tick away instead of taking liquidity.",
+    ),
     FlagDeclaration(OrderFlag.HIDDEN, "hidden", "hidden", "Not displayed."),
-    FlagDeclaration(OrderFlag.ALL_OR_NONE, "aon", "all_or_none",
-         "All or none; may rest, is not displayed.", "G"),
-    FlagDeclaration(OrderFlag.REDUCE_ONLY, "reduce_only", "reduce_only", "May only reduce the position.", "E"),
-    FlagDeclaration(OrderFlag.DARK_BOOK, "dark", "dark", "Send to the dark book; PRICE limits the midpoint."),
+    FlagDeclaration(
+        OrderFlag.ALL_OR_NONE, "aon", "all_or_none", "All or none; may rest, is not displayed.", "G"
+    ),
+    FlagDeclaration(
+        OrderFlag.REDUCE_ONLY, "reduce_only", "reduce_only", "May only reduce the position.", "E"
+    ),
+    FlagDeclaration(
+        OrderFlag.DARK_BOOK, "dark", "dark", "Send to the dark book; PRICE limits the midpoint."
+    ),
     FlagDeclaration(OrderFlag.SHORT_SELL, "short", "short_sell", "Mark as a short sale."),
-    FlagDeclaration(OrderFlag.SHORT_EXEMPT, "short_exempt", "short_exempt", "Mark as an exempt short sale."),
+    FlagDeclaration(
+        OrderFlag.SHORT_EXEMPT, "short_exempt", "short_exempt", "Mark as an exempt short sale."
+    ),
     FlagDeclaration(OrderFlag.AGENCY, "agency"),
     FlagDeclaration(OrderFlag.PRINCIPAL, "principal"),
     FlagDeclaration(OrderFlag.RISKLESS_PRINCIPAL, "riskless_principal"),
     FlagDeclaration(OrderFlag.QUOTE, "quote"),
     FlagDeclaration(OrderFlag.TRIGGER_ON_MARK, "on_mark", "trigger_on_mark"),
     FlagDeclaration(OrderFlag.TRIGGER_ON_INDEX, "on_index", "trigger_on_index"),
-    FlagDeclaration(OrderFlag.AWAITS_POSITION, "awaits_position", "awaits_position",
-         "A reduce-only stop in a perpetual may precede its position.", since=RULES_11),
-    FlagDeclaration(OrderFlag.EXTENDED_HOURS, "extended_hours", "extended_hours",
-         "Also trade and trigger before the open and after the close.", since=RULES_12),
+    FlagDeclaration(
+        OrderFlag.AWAITS_POSITION,
+        "awaits_position",
+        "awaits_position",
+        "A reduce-only stop in a perpetual may precede its position.",
+        since=RULES_11,
+    ),
+    FlagDeclaration(
+        OrderFlag.EXTENDED_HOURS,
+        "extended_hours",
+        "extended_hours",
+        "Also trade and trigger before the open and after the close.",
+        since=RULES_12,
+    ),
 )
-# fmt: on
 LOW_FLAGS = 0xFFFF
 """The bits that an order's `flags` hold in the log. Later ones are its term `more_flags`."""
 MORE_FLAGS = [

@@ -74,7 +74,7 @@ from exchange.sequencer.submission import Submission, lowers_risk
 
 T = TypeVar("T")
 FirstCommands = Callable[[EpochStarted, int, int, list[Fork] | None], list[Command]]
-"""As `Forking.first_commands`."""
+"""As `ForkDecision.first_commands`."""
 
 _EMERGENCY = kinds_of(EmergencyClosed)
 _RECORD = kinds_of(RecordChanged)

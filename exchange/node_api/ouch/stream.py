@@ -46,7 +46,8 @@ class OuchSessionRecord(msgspec.Struct, omit_defaults=True):
     Attributes:
         checkpoints: a message number, and the event from which that message is the first.
         history: the first event after the newest fork; 0 = there was none.
-        adopted, adopted_since, ended: see `AdoptedOrders`; 0 = an older release kept the session so far.
+        adopted, adopted_since, ended: see `AdoptedOrders`. 0 means that an older release has kept
+            the session so far.
         strict: `ouch.strict` when it began.
         days_since, start_ns: with `ouch.day_events`, the event and time at which it began.
     """

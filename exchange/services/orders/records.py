@@ -1,7 +1,7 @@
 """An order as it is stored. Its key is its order id, or its negative place if it was rejected.
 
-After the head of every document come the seven numbers of `StoredOrder`, the OrderState as the log has
-it, four texts with a length byte each, and the OrderTerms if there are any.
+After the head of every document come the seven numbers of `StoredOrder`, the OrderState as
+the log has it, four texts with a length byte each, and the OrderTerms if there are any.
 """
 
 from __future__ import annotations

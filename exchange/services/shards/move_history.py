@@ -36,7 +36,8 @@ class TakenStep(NamedTuple):
 class MoveHistory:
     """Reads the past steps of symbols' moves between shards back from the events.
 
-    Follows `SymbolMoveStep.previous`. Only a return to a snapshot reuses versions, so reads are kept.
+    Follows `SymbolMoveStep.previous`. Only a return to a snapshot reuses versions, so reads are
+    kept.
     """
 
     def __init__(self) -> None:

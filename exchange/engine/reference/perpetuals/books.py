@@ -154,7 +154,7 @@ class PerpetualBooks:
     """The engine's whole state of perpetual futures: contracts, positions and margin pools.
 
     Attributes:
-        balances: the money of pools, by account. It is not in `RiskBooks.cash`; zero is not kept.
+        balances: the money of pools, by account. It is not in `RiskState.cash`; zero is not kept.
         endangered: the pools below maintenance margin; it follows from the rest.
         warned: when each pool that was warned can be warned again.
         unwarned: the pools that are due a warning; it follows from the rest.

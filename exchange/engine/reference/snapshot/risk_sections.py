@@ -1,6 +1,6 @@
 """The sections of the snapshot for R8: limits, money, holdings, trades of the day, margin calls.
 
-How `RiskBooks` becomes sorted rows and rows `RiskBooks` again. Exposures are not stored: they are
+How `RiskState` becomes sorted rows and rows `RiskState` again. Exposures are not stored: they are
 counted from the live orders (`sections.index_open_orders`).
 """
 

@@ -8,7 +8,7 @@
 
 namespace lockstep::fix {
 
-// The data type of a FIX field, as `Format` in validation.py.
+// The data type of a FIX field, as `FieldFormat` in validation.py.
 enum class Format : long { whole_number, date, decimal, timestamp };
 
 inline bool digits(std::string_view text, size_t least, size_t most) {

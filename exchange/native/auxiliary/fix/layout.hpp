@@ -15,7 +15,7 @@
 
 namespace lockstep::fix {
 
-// The way in which a step of a layout formats its value, as `Kind` in layout.py.
+// The way in which a step of a layout formats its value, as `TemplateFieldKind` in layout.py.
 enum class Kind : long { literal, argument, number, text, code, quantity, price, time };
 
 inline constexpr size_t kFields = 64;  // a message with a higher field number is not written here

@@ -1,4 +1,4 @@
-// The hashes of the audit trail. `Block.leaves` and merkle.py are the specification.
+// The hashes of the audit trail. `AuditBlock.leaves` and merkle.py are the specification.
 #pragma once
 
 #include <string_view>

@@ -72,7 +72,7 @@ class Blocks {
   int64_t last_id_ = 0;
 };
 
-// The order store's document for one order: `Record` in records.py.
+// The order store's document for one order: `StoredOrder` in records.py.
 struct OrderDoc {
   uint64_t entry_seq = 0, entry_ns = 0, seq = 0, ts_ns = 0;
   uint32_t first_scope = 0;

@@ -111,7 +111,7 @@ class Entry {
   }
 
  private:
-  // As `Log.next_id`.
+  // As `EngineDriver.next_id`.
   template <class Command>
   Command& named(Command& c) {
     if (c.cl_ord_id.empty())

@@ -11,7 +11,7 @@
 
 namespace lockstep::loop {
 
-// Python's authorisation for the loop to take a lane's commands, with the `Rights` of
+// Python's authorisation for the loop to take a lane's commands, with the `LanePermit` of
 // exchange/node_api/session/lane.py.
 struct Permit {
   uint32_t key;  // Identifies the caller to Python.

@@ -40,7 +40,7 @@ inline py::Ref to_python(const std::vector<LogEntry>& entries) {
   return py::list(entries, [](const LogEntry& entry) { return py::tuple(entry.index, py::bytes(entry.bytes)); });
 }
 
-// Returns the fields of `Advance`.
+// Returns the fields of `GrantProgress`.
 inline py::Ref to_python(const ReplicationMachine::Progress& progress) {
   auto bytes_of = [](const LogEntry& entry) { return py::bytes(entry.bytes); };
   auto digest_of = [](const LogEntry& entry) { return py::bytes(entry.digest.view()); };

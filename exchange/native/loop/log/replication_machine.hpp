@@ -1,8 +1,8 @@
 // The state machine for replication in its steady state: a primary's Append and commit, and a follower's Ack. No I/O.
 //
-// It runs under a grant from replication/protocol/native_grant.py, and starts from a log that is flushed and, on a primary,
-// committed. Anything unexpected ends the grant. After that the machine sends and commits nothing, and only its
-// unwritten entries remain to be flushed.
+// It runs under a grant from replication/protocol/native_grant.py, and starts from a log that is flushed and, on a
+// primary, committed. Anything unexpected ends the grant. After that the machine sends and commits nothing, and only
+// its unwritten entries remain to be flushed.
 //
 // The mutants in chaos/sim/mutants.py edit the text of this file.
 #pragma once
@@ -33,7 +33,7 @@ struct LogEntry {
 // The replication state machine of a primary or follower for one grant. Not thread-safe.
 class ReplicationMachine {
  public:
-  // The role, peers and log position with which the machine starts: `Grant` in native_grant.py.
+  // The role, peers and log position with which the machine starts: `NativeGrant` in native_grant.py.
   struct Grant {
     bool is_primary;
     std::string envelope;  // Every frame starts with these bytes: cluster, generation, epoch and primary.
@@ -53,7 +53,7 @@ class ReplicationMachine {
     bool is_heard = false;  // The peer has sent a message since the last `take_progress`.
   };
 
-  // The machine's new entries and present position, for the replica to adopt: `Advance` in native_grant.py.
+  // The machine's new entries and present position, for the replica to adopt: `GrantProgress` in native_grant.py.
   struct Progress {
     std::vector<LogEntry> entries;
     uint64_t durable_index;

@@ -44,7 +44,7 @@ struct OuchSession {
   Templates report_templates;
   uint64_t cancel_count = 0;  // Numbers the request ids of cancels.
 
-  // The padded tokens that were replaced, or offered as replacements, during a loan. They go to `Replaced` in
+  // The padded tokens that were replaced, or offered as replacements, during a loan. They go to `ReplacedTokens` in
   // tokens.py. Once there are too many to track, every token counts as doubtful.
   std::unordered_set<std::string> doubtful_tokens;
   bool are_all_tokens_doubtful = false;

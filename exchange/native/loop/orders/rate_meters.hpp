@@ -8,7 +8,7 @@
 
 namespace lockstep::loop {
 
-// A leaky bucket for each member or independent account: the twin of `Meters` in
+// A leaky bucket for each member or independent account: the twin of `RateMeters` in
 // exchange/node/market/member_rates.py. Python and the loop both charge these. Thread-safe.
 //
 // Each command costs some time, and a meter stores the time until which its commands have paid.

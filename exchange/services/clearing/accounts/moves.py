@@ -55,7 +55,7 @@ class InternalMoves:
         return not self._sums[unit]
 
     def instruction(self, leg: Leg) -> str:
-        """The `Entry.lots` of the leg that is recorded next. A stated price is a new cost."""
+        """The `AccountJournalRow.lots` of the next recorded leg. A stated price is a new cost."""
         key = self._key(leg)
         if key is None or key not in self._sources or key not in self._receiving:
             return ""

@@ -114,7 +114,10 @@ class ClearingMarket:
             insort(self._changes.setdefault(key, []), change)
 
     def terms(self, key: int, counter: str, number: int) -> Instrument:
-        """An instrument when a row was booked, whose number is from that counter of `TermsChange`."""
+        """An instrument as it was when a row was booked.
+
+        The row's number is from that counter of `TermsChange`.
+        """
         for change in self._changes.get(key, ()):
             if number <= getattr(change, counter):
                 return self.former[change]

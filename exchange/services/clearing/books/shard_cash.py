@@ -60,7 +60,7 @@ def _queued(books: ClearingBooks) -> Counter[tuple[int, int, str]]:
 
 
 def _destination(books: ClearingBooks, effect: QueuedCommand) -> int:
-    """The shard to which `Sender` sends a command with legs."""
+    """The shard to which `EngineCommandSender` sends a command with legs."""
     securities = filter(None, (books.market.security(leg.unit) for leg in effect.legs))
     if security := next(securities, None):
         return books.shard_of(security.instrument_id)

@@ -116,6 +116,6 @@ class TrackedTable(dict[K, V]):
 
 
 def save_all(db: sa.Connection, parts: Iterable[object]) -> None:
-    """Write the changes of those parts that are `TrackedTable`, in as few statements as possible."""
+    """Write the changes of the `TrackedTable` parts, in as few statements as possible."""
     changed = [part for part in parts if isinstance(part, TrackedTable) and part.changed]
     replace_kinds(db, {part.kind: part.take_changes() for part in changed})

@@ -29,7 +29,7 @@ _REQUEST_ID = re.compile(r"undo-([0-9]{1,19})-[0-9a-f]{8}\.0")
 
 
 def command_key(trade_id: int) -> str:
-    """A new key for each attempt, as the engine remembers a refusal. `Sender` appends ".0"."""
+    """A new key for each attempt, as the engine remembers a refusal. The sender appends ".0"."""
     return f"undo-{trade_id}-{token_hex(4)}"
 
 

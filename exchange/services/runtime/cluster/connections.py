@@ -165,7 +165,7 @@ class ClusterConnection:
         covering: the services that use this cluster, but report their health to the home shard.
         latest: the last answer of the primary, or of another node while there is none.
         ouch_endpoint: of the last primary that answered; no other node accepts logins.
-        link_problems: `Dialer.problems` of all its clients.
+        link_problems: `GatewayLinkDialer.problems` of all its clients.
     """
 
     def __init__(self, settings: Settings, instance: str, lock_id: str = "") -> None:

@@ -33,7 +33,7 @@ RETRY_S = 10.0
 MOVES_PER_AGE = 7
 """With the default age of a week, data moves once a day."""
 
-Sweep = Callable[["Mover", int], Awaitable[None]]
+Sweep = Callable[["ColdMover", int], Awaitable[None]]
 """Moves a service's rows from before a time."""
 
 

@@ -125,8 +125,8 @@ class MergingCollector(Collector):
                 yield (
                     msgspec.msgpack.decode(raw, type=ProcessMetrics)
                     if raw
-                    else ProcessMetrics(0, False, [])
-                )  # noqa: FBT003
+                    else ProcessMetrics(0, False, [])  # noqa: FBT003
+                )
 
 
 async def keep_posting(
