@@ -178,6 +178,10 @@ GROUPED = {
 
 _NAMESPACES = "exchange.model.store.namespaces"
 MOVED = {
+    "exchange.engine.reference.auctions.auction": ".auction_price",
+    "exchange.engine.reference.orders.triggers": ".follow_on_effects",
+    "exchange.rpc.access.tls.revocations": ".revoked_certificates",
+    "exchange.services.clearing.risk.default": ".older_default_replay",
     "exchange.services.fix.application.conversions": (
         "exchange.services.fix.application.translation.order_conversions"
     ),

@@ -548,6 +548,7 @@ RENAMED: dict[str, str] = {
     ),
     "exchange.services.runtime.state.durability": "Durability:DurabilityCheck",
     "exchange.services.runtime.state.postgres": "PatientConnection:DeadlineConnection",
+    "exchange.services.runtime.state.rewinding": "Notices:OperatorNotices",
     "exchange.services.runtime.state.store_rewind": "Rewound:RewindResult",
     "exchange.services.shards.findings": "Finding:Discrepancy Stored:VersionedValue",
     "exchange.services.shards.move_history": "Taken:TakenStep",

@@ -57,7 +57,9 @@ _ACTION: Final = "Refused. Keep the file for inspection; the node does not need 
 
 @dataclass(frozen=True, slots=True)
 class SegmentHeader:
-    """The header of a file of log entries: index range, preceding digest and why they left.
+    """The header of a file of entries that were archived or quarantined from the log.
+
+    It has their index range, the preceding digest and the reason.
 
     The range is inclusive.
     """

@@ -138,7 +138,10 @@ class Foresight(NamedTuple):
 
 
 class Engine(Protocol):
-    """One deterministic matching engine. Not thread-safe: one thread applies and queries."""
+    """The interface of the deterministic matching engine, implemented in Python and in C++.
+
+    Not thread-safe: one thread applies and queries.
+    """
 
     @property
     def name(self) -> str:

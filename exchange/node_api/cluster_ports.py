@@ -34,7 +34,10 @@ class RegisterView(NamedTuple):
 
 
 class DrStatus(NamedTuple):
-    """How far the dr node is; indexes of the log, `silent_ms` since it heard from the primary."""
+    """The replication progress of the disaster recovery node.
+
+    The indexes are log indexes, and `silent_ms` is the time since it heard from the primary.
+    """
 
     node: str
     endpoint: str

@@ -24,7 +24,7 @@ TESTS = (
     "tests/cli/test_exctl.py",
     "tests/cli/test_typed_input.py",
     "tests/exchange/client/transport/test_retry.py",
-    "tests/exchange/rpc/access/tls/test_revocations.py",
+    "tests/exchange/rpc/access/tls/test_revoked_certificates.py",
     "tests/exchange/services/web/binance/test_binance_sockets.py",
     "tests/exchange/testing/test_venue.py",
     "tests/storage/encryption/test_encryption.py",

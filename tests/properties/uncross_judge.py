@@ -2,10 +2,10 @@
 
 Who takes part, told from the events alone, and the comparison with `auction_oracle.py`. Price and
 surplus must be those of the brute force, unless an account's reach or position bounds what it
-executes (`test_auction.py` and scenarios have those), and nobody who is left over may have been
-skipped. The allocation is compared trade by trade where the events tell everything that it depends
-on: not where an order has moved in its queue unseen, where a reduce-only order is cut on the way,
-or where an account's reach bounds a market order.
+executes (`test_auction_price.py` and scenarios have those), and nobody who is left over may have
+been skipped. The allocation is compared trade by trade where the events tell everything that it
+depends on: not where an order has moved in its queue unseen, where a reduce-only order is cut on
+the way, or where an account's reach bounds a market order.
 """
 
 from __future__ import annotations

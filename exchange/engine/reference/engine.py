@@ -10,7 +10,7 @@ checks nothing itself. Rules fixed here:
 - Timers due at that time (<=) fire first, in (time, id) order, each finished like a command. In an
   entry that begins with EpochStarted they fire behind that: they fell due while nobody led, and
   the sessions had been lost before (R9.2). In one that forks the history (R17) they fire last.
-- The after-effects of a command (R4.6-R4.8, `triggers.py`) are part of it.
+- The after-effects of a command (R4.6-R4.8, `follow_on_effects.py`) are part of it.
 - The indicative uncross of calls is published last (R6.1, `calls.py`), under the last command's
   number.
 - A record that does not decode gives CommandIgnored and nothing else.
@@ -75,13 +75,13 @@ from exchange.engine.reference.dark.dark_rules import DARK_RULES
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.fences.commands import behind_fences
 from exchange.engine.reference.orders.cancel import cancel_order, mass_cancel
+from exchange.engine.reference.orders.follow_on_effects import follow
 from exchange.engine.reference.orders.idempotency import OPERATORS, fingerprint
 from exchange.engine.reference.orders.identity import resolve
 from exchange.engine.reference.orders.new_order import new_order, new_order_with_terms
 from exchange.engine.reference.orders.order_list import new_order_list
 from exchange.engine.reference.orders.quotes import QUOTE_RULES
 from exchange.engine.reference.orders.replace import replace_order, replace_order_with_terms
-from exchange.engine.reference.orders.triggers import follow
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.perpetuals.contracts import CONTRACT_RULES
 from exchange.engine.reference.perpetuals.margin_requests import MARGIN_REQUEST_RULES

@@ -33,7 +33,10 @@ def metered(body: bytes, count: int) -> int:
 
 
 class RateMeters:
-    """Rate limit meters: for each, the time up to which its sent commands have used the rate."""
+    """The state of the node's command rate limiter, by member or independent account.
+
+    Each meter is the time until which the allowance is spent.
+    """
 
     def __init__(self) -> None:
         self._paid_until_s: dict[int, float] = {}

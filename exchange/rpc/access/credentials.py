@@ -59,9 +59,9 @@ class NodeCredentials:
             self._alarms["api-tokens"] = lambda _now_s: tokens.alarm()
         self.revocation_lists: RevocationLists | None = None
         if tls.client_crl_file:
-            from exchange.rpc.access.tls import revocations  # noqa: PLC0415 - 10 MB that few need
+            from exchange.rpc.access.tls import revoked_certificates  # noqa: PLC0415 - 10 MB that few need
 
-            revocation_check = revocations.RevocationAuthenticator(
+            revocation_check = revoked_certificates.RevocationAuthenticator(
                 self.authenticator, tls, self._changed
             )
             self.authenticator = revocation_check

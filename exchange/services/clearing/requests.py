@@ -38,7 +38,7 @@ from exchange.services.clearing.books.tables import REQUESTS
 from exchange.services.clearing.calendars import FED, WEEKDAYS, sessions
 from exchange.services.clearing.defaults import procedure
 from exchange.services.clearing.incidents import register
-from exchange.services.clearing.risk import default, margin
+from exchange.services.clearing.risk import margin, older_default_replay
 from exchange.services.clearing.rules import patched
 from exchange.services.clearing.settlement import advices, fails
 
@@ -235,7 +235,7 @@ _HANDLERS: dict[str, Callable[[ClearingBooks, Any], Plan]] = {
     "ClearingIncident": register.open_incident,
     "ClearingIncidentRefusals": register.note_refusals,
     "CompensateFailRequest": fails.compensate,
-    "DeclareDefaultRequest": default.declare,
+    "DeclareDefaultRequest": older_default_replay.declare,
     "DepositoryAdvice": advices.accept,
     "ExerciseOptionRequest": options.exercise,
     "MoveHouseFundsRequest": moves.plan,

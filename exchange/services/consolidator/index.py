@@ -21,7 +21,9 @@ _PAIR = 2
 
 
 class PendingSplit(msgspec.Struct):
-    """A stock split that an index is crossing: the price before and after it.
+    """A stock split that only some source venues of an index have applied so far.
+
+    It has the price before and after the split.
 
     `adjusted` has the venues that have quoted the new shares.
     """

@@ -41,7 +41,7 @@ from exchange.model.store.shards import (
 from exchange.model.venue.editions import EDITIONS, edition_under
 from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import RULES_10
-from exchange.services.mirror.revocations import HomeRevocations
+from exchange.services.mirror.lost_revocations import HomeRevocations
 from exchange.services.mirror.trips import new_trips
 
 ROUND_S = 0.5

@@ -46,7 +46,7 @@ from exchange.services.runtime.settings import ProcessPlan
 from exchange.services.runtime.shard import Clients, Diverged, Shard
 from exchange.services.runtime.state.checkpoint import read_checkpoint, write_checkpoint
 from exchange.services.runtime.state.rebuilding import SUFFIX, set_aside
-from exchange.services.runtime.state.rewinding import Notices, Rewinds
+from exchange.services.runtime.state.rewinding import OperatorNotices, Rewinds
 from exchange.services.runtime.state.store_errors import LOST_AT
 
 if TYPE_CHECKING:
@@ -122,7 +122,7 @@ class Context(Clients, Generic[C]):
         self.announcements: list[str] = []
         self.alarms: dict[str, str] = {}
         self.durability: DurabilityCheck | None = None
-        self.notices = Notices(self.data_dir / "notices.json")
+        self.notices = OperatorNotices(self.data_dir / "notices.json")
         service, self.instance = shared.plan.services[name], shared.link.instance
         self.rewinds = Rewinds(name, service, self.instance, self.shards, self.notice)
         placement = shared.plan.placement

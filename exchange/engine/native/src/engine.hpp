@@ -2,7 +2,7 @@
 // command to its chapter. `apply` is total; Invariant is the one exception, our own bug.
 #pragma once
 
-#include "orders/triggers.hpp"
+#include "orders/follow_on_effects.hpp"
 #include "accounts/bust.hpp"
 #include "accounts/cash.hpp"
 #include "crc32c.hpp"

@@ -1,4 +1,4 @@
-"""The limits of one side of a call with their sums: what `auction.py` asks for a price.
+"""The limits of one side of a call with their sums: the input of `auction_price.py`.
 
 A derived structure that lives as long as a call. It answers "how much up to this price" in O(log of
 the range of prices), however many orders and levels there are, by a Fenwick tree (Fenwick, "A new

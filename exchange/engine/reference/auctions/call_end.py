@@ -16,9 +16,12 @@ A timed call is also extended while its price is outside its collar, which widen
 
 from __future__ import annotations
 
-from exchange.engine.reference.auctions.auction import Uncross
-from exchange.engine.reference.auctions.call_price import cancel_unfunded_sales, price_call
+from exchange.engine.reference.auctions.auction_price import Uncross
 from exchange.engine.reference.auctions.calls import begin_call, time_call
+from exchange.engine.reference.auctions.funded_market_orders import (
+    cancel_unfunded_sales,
+    price_call,
+)
 from exchange.engine.reference.auctions.uncross import crossing_pair, uncross, undo_crossing
 from exchange.engine.reference.book.late_trades import MINUTE_NS, average_price
 from exchange.engine.reference.control.breaker import watch_decline

@@ -12,8 +12,8 @@ storm of cancels costs one price determination an entry.
 
 from __future__ import annotations
 
-from exchange.engine.reference.auctions.auction import Uncross, find_uncross
 from exchange.engine.reference.auctions.auction_curve import AuctionCurve
+from exchange.engine.reference.auctions.auction_price import Uncross, find_uncross
 from exchange.engine.reference.auctions.overlap import overlap
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.book.order_book import BookSide

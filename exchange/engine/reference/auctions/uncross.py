@@ -26,7 +26,7 @@ from collections import deque
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from exchange.engine.reference.auctions.auction import Uncross
+from exchange.engine.reference.auctions.auction_price import Uncross
 from exchange.engine.reference.auctions.overlap import second_of_pairs
 from exchange.engine.reference.book.band_followers import (
     is_market_stop,

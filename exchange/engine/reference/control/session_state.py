@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 
-from exchange.engine.reference.auctions.auction import Uncross
+from exchange.engine.reference.auctions.auction_price import Uncross
 from exchange.engine.reference.book.late_trades import LateMinute
 from exchange.model.enums import HaltScope
 from exchange.model.market.trading_rules import ScheduleStep, TradingRules, default_rules

@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from exchange.engine.reference.auctions.auction import Uncross
+from exchange.engine.reference.auctions.auction_price import Uncross
 from exchange.engine.reference.book.late_trades import LateMinute
 from exchange.engine.reference.snapshot.section import Section
 from exchange.engine.reference.state import State

@@ -54,7 +54,7 @@ from exchange.services.clearing.defaults.parties import (
 )
 from exchange.services.clearing.defaults.waterfall import Waterfall
 from exchange.services.clearing.defaults.withdrawals import refund_wait
-from exchange.services.clearing.risk import default
+from exchange.services.clearing.risk import older_default_replay
 from exchange.services.clearing.risk.margin import run_calls
 
 RECHECK_NS = 60 * NS_PER_S
@@ -210,7 +210,7 @@ def fall_due(books: ClearingBooks) -> None:
 
 def advance(books: ClearingBooks) -> None:
     """Take all steps that can be taken. Running defaults go first, as they use up funds."""
-    default.advance(books)
+    older_default_replay.advance(books)
     if books.to_forward and not fenced.sendable(books):
         porting.forward(books, sorted(books.to_forward), DefaultCase())
         books.to_forward.drop(*books.to_forward)

@@ -35,7 +35,7 @@ class RevokedCertificates:
         self.alarm: Callable[[float], str] = lambda _: ""
         """Reloads the local list; returns what is wrong with it."""
         if tls.client_crl_file:
-            from exchange.rpc.access.tls.revocations import RevocationAuthenticator
+            from exchange.rpc.access.tls.revoked_certificates import RevocationAuthenticator
 
             lists = RevocationAuthenticator(inner, tls, lambda: None)
             self._local, self.alarm = lists.why_refused, lists.alarm

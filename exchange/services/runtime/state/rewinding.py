@@ -69,8 +69,8 @@ def known_forks(forks: Iterable[Fork]) -> dict[int, int]:
     return {fork.first_seq: fork.fork_seq for fork in forks}
 
 
-class Notices:
-    """Lasting notes to operators about a healthy service. They survive restarts."""
+class OperatorNotices:
+    """A file of a service's newest notices to operators, which are shown until they expire."""
 
     def __init__(self, path: Path) -> None:
         self._path = path

@@ -76,7 +76,7 @@ class Previewed(Params, frozen=True, kw_only=True):
 
 
 class EntryChange(Previewed, frozen=True):
-    """A request to change one entry of the venue's settings. Omitted keys stay as they are."""
+    """A request to add or change one entry of the venue's settings. Omitted keys stay."""
 
     section: Section
     entry: dict[str, Any]

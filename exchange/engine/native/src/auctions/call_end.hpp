@@ -6,7 +6,7 @@
 #include "control/phase_table.hpp"
 #include "auctions/uncross.hpp"
 #include "orders/stale_orders.hpp"
-#include "auctions/call_price.hpp"
+#include "auctions/funded_market_orders.hpp"
 #include "orders/band_following.hpp"
 
 namespace lockstep {

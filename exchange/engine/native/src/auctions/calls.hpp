@@ -1,7 +1,7 @@
 // R2, R6.1: auction calls: their beginning, their timed end, what is indicated meanwhile.
 #pragma once
 
-#include "auctions/auction.hpp"
+#include "auctions/auction_price.hpp"
 #include "auctions/overlap.hpp"
 #include "control/phase_change.hpp"
 #include "control/trading_reference.hpp"

@@ -7,7 +7,7 @@
 
 #include <queue>
 
-#include "auctions/auction.hpp"
+#include "auctions/auction_price.hpp"
 #include "book/matching.hpp"
 #include "book/band_followers.hpp"
 #include "risk/prices/price_guard.hpp"

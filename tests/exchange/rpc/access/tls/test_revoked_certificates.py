@@ -19,7 +19,7 @@ from exchange.config.node_config import AuthConfig, LimitsConfig, TlsConfig
 from exchange.errors import ClientFault, OperatorFault
 from exchange.rpc.access.auth import CertificateAuthenticator
 from exchange.rpc.access.principal import Principal
-from exchange.rpc.access.tls.revocations import RevocationAuthenticator
+from exchange.rpc.access.tls.revoked_certificates import RevocationAuthenticator
 from tests.exchange.node_api.credential_desk import CredentialDesk
 from tests.exchange.node_api.venue import limit, refused
 from tests.waiting import eventually

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from exchange.engine.reference.auctions.auction import Uncross
+from exchange.engine.reference.auctions.auction_price import Uncross
 from exchange.engine.reference.auctions.calls import (
     NO_REACH,
     best_call_limit,

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from exchange.engine.reference.auctions.auction import Uncross, find_uncross
 from exchange.engine.reference.auctions.auction_curve import AuctionCurve
+from exchange.engine.reference.auctions.auction_price import Uncross, find_uncross
 from exchange.model.enums import Side
 from tests.effort import often
 
