@@ -618,7 +618,6 @@ RENAMED: dict[str, str] = {
     "exchange.venue.changes": "Change:PlannedChange Changes:VenuePlan Stage:ApplyStage",
     "exchange.venue.document": "Source:LoadedVenueFile",
     "exchange.venue.listing_values": "Given:FileValue History:KeyHistory",
-    "exchange.venue.sections": "Key:KeyDescription",
     "exchange.venue.state": "State:LiveSettings",
     "replication.background_io": "Errands:BackgroundIo",
     "replication.freshness": "Freshness:StalenessTracker",

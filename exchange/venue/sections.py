@@ -23,7 +23,7 @@ Section = Literal[
 ]
 
 
-class KeyDescription(msgspec.Struct, frozen=True, omit_defaults=True):
+class Key(msgspec.Struct, frozen=True, omit_defaults=True):
     """The description of one key of a venue file, from which a form's field is built.
 
     `kind` is text, number, truth, time, duration, list, or word with its `options`.
@@ -36,28 +36,26 @@ class KeyDescription(msgspec.Struct, frozen=True, omit_defaults=True):
     options: tuple[str, ...] = ()
 
 
-def _keys(descriptor: Any, prefix: str = "") -> Iterator[KeyDescription]:
+def _keys(descriptor: Any, prefix: str = "") -> Iterator[Key]:
     for name, (field, kind) in keys_of(descriptor).items():
         if field.is_repeated:
-            yield KeyDescription(prefix + name, "list")
+            yield Key(prefix + name, "list")
         elif kind == "table":
             yield from _keys(field.message_type, f"{prefix}{name}.")
         elif kind == "word":
-            yield KeyDescription(prefix + name, kind, tuple(words_of(field.enum_type)))
+            yield Key(prefix + name, kind, tuple(words_of(field.enum_type)))
         else:
-            yield KeyDescription(prefix + name, "number" if kind in NUMERIC else kind)
+            yield Key(prefix + name, "number" if kind in NUMERIC else kind)
 
 
-def keys_in(section: Section) -> list[KeyDescription]:
+def keys_in(section: Section) -> list[Key]:
     """The keys of an entry, apart from opening balances."""
-    member, account, symbol = (
-        KeyDescription(name, "text") for name in ("member", "account", "symbol")
-    )
+    member, account, symbol = (Key(name, "text") for name in ("member", "account", "symbol"))
     return {
         "instruments": [
             *_keys(pb.Instrument.DESCRIPTOR),
-            KeyDescription("average_daily_volume", "number"),
-            KeyDescription("shard", "text"),
+            Key("average_daily_volume", "number"),
+            Key("shard", "text"),
             *_keys(pb.TradingRules.DESCRIPTOR, "rules."),
             *_keys(pb.DarkRules.DESCRIPTOR, "dark."),
         ],
@@ -70,7 +68,7 @@ def keys_in(section: Section) -> list[KeyDescription]:
         "matching": [
             symbol,
             *_keys(pb.MatchingRules.DESCRIPTOR),
-            KeyDescription("protection_bp", "number"),
+            Key("protection_bp", "number"),
         ],
         "runaway_limits": [member, account, *_keys(pb.RunawayLimits.DESCRIPTOR)],
     }[section]

@@ -47,9 +47,9 @@ def test_positions_after_busts_and_corrections_are_the_engines() -> None:
 @pytest.mark.parametrize(
     ("kind", "changes", "fault"),
     [
-        (TradeBusted, {"qty": 10}, "trade 1 was Standing(price=990, qty=5)"),
-        (TradeBusted, {"trade_id": 9}, "trade 9 was Standing(price=0, qty=0)"),
-        (TradeCorrected, {"former_price": 1}, "trade 1 was Standing(price=1000, qty=10)"),
+        (TradeBusted, {"qty": 10}, "trade 1 was StandingTrade(price=990, qty=5)"),
+        (TradeBusted, {"trade_id": 9}, "trade 9 was StandingTrade(price=0, qty=0)"),
+        (TradeCorrected, {"former_price": 1}, "trade 1 was StandingTrade(price=1000, qty=10)"),
     ],
 )
 def test_a_falsified_reversal_is_found(
@@ -76,4 +76,4 @@ def test_a_trade_is_busted_once() -> None:
     events = [record.event for record in told().records()]
     events.append(next(event for event in events if type(event) is TradeBusted))
 
-    assert "trade 1 was Standing(price=0, qty=0)" in folded(events)[1][0]
+    assert "trade 1 was StandingTrade(price=0, qty=0)" in folded(events)[1][0]

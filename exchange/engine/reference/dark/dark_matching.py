@@ -11,7 +11,7 @@ The midpoint is `dark_price.py`'s, what an execution changes is `trade.py`'s. Ru
 - IOC and FOK act once, on entry. FOK is checked by the same walk without effect.
 - Every order that rests is tried again after a command that moved the midpoint or touched the dark
   book, after stops and pegs (`follow_on_effects.py`): as if all came in again in order of their
-places.   Nobody comes in then, so such trades have no aggressor.
+  places. Nobody comes in then, so such trades have no aggressor.
 
 Cost: a walk is linear in the opposite orders within the midpoint. A retry looks at nobody unless
 both sides have such an order, and lets them walk only if two of them fit, so that something

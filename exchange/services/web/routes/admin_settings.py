@@ -29,7 +29,7 @@ from exchange.venue.brand import export_brand
 from exchange.venue.changes import PlannedChange
 from exchange.venue.document import LoadedVenueFile, Schedule, Venue
 from exchange.venue.far_prices import preview_prices
-from exchange.venue.sections import KeyDescription, Section, keys_in
+from exchange.venue.sections import Key, Section, keys_in
 from exchange.venue.state import export, read_details, read_state, venue_of
 
 REQUEST = Path("request")
@@ -132,7 +132,7 @@ class SectionPage(View):
 
     entries: list[dict[str, Any]]
     total: int
-    keys: list[KeyDescription]
+    keys: list[Key]
 
 
 class InstrumentSettings(View):

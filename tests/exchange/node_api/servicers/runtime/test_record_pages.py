@@ -13,7 +13,9 @@ from exchange.rpc.managed_records import record_page
 
 async def test_a_page_ends_at_the_first_row_beyond_it():
     core, read = (
-        SimpleNamespace(directory=Directory(), feeds=SimpleNamespace(turns=ReadScheduler())),
+        SimpleNamespace(
+            directory=Directory(), feeds=SimpleNamespace(read_scheduler=ReadScheduler())
+        ),
         [],
     )
     for key in "abcdefgh":
