@@ -65,7 +65,6 @@ class BackgroundIo:
         self._asker.submit(self._guarded, self._change)
 
     def read_entries(self, effect: fx.ReadEntries) -> None:
-        """Read entries for a peer."""
         self._reader.submit(self._guarded, lambda: self._read_entries(effect))
 
     def read_chunk(self, effect: fx.ReadChunk) -> None:

@@ -241,7 +241,6 @@ class Replicator(GuardedReplica):
 
     @property
     def register(self) -> ConsensusRegister:
-        """The register in use."""
         return self._register
 
     def loss_bound(self) -> LossBound:

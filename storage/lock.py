@@ -49,7 +49,6 @@ class DirectoryLock:
         return cls(fd)
 
     def release(self) -> None:
-        """Release the lock."""
         os.close(self._fd)
 
 

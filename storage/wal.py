@@ -500,7 +500,6 @@ class WriteAheadLog:
         flush_data(self._fd)
 
     def close(self) -> None:
-        """Close the file."""
         os.close(self._fd)
 
     def _begin_lap(self) -> None:

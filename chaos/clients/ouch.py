@@ -59,7 +59,6 @@ def replace(token: str, new: str, shares: int, price: int, **more: Any) -> bytes
 
 
 def cancel(token: str, shares: int = 0) -> bytes:
-    """Cancel Order."""
     return _message(f"X{token:14}", shares)
 
 

@@ -53,7 +53,6 @@ class FaultContext(NamedTuple):
         return self.cluster.network
 
     def process(self, name: str) -> ClusterProcess:
-        """One of the nodes."""
         return self.cluster.processes[name]
 
     async def answers_within(self, timeout_s: float, why: str) -> float:

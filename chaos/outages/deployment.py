@@ -83,7 +83,6 @@ class Deployment:
         await self.settle()
 
     def is_up(self, service: str) -> bool:
-        """Whether a service runs."""
         return service in self.services and not self.services[service].down.is_set()
 
     async def tick(self) -> None:

@@ -133,11 +133,9 @@ class Requests:
         await self._ask("AnnounceCorporateAction", action=action)
 
     async def open(self) -> None:
-        """Open the market."""
         await self._admin.open_session()
 
     async def close(self) -> None:
-        """Close the market."""
         await self._admin.close_session()
 
     async def bid(self, who: str, symbol: str, price: str, qty: str) -> None:
@@ -237,7 +235,6 @@ class Requests:
         await self._ask("DeclareDefault", member=member, successor=successor)
 
     async def reference(self, symbol: str, price: str) -> None:
-        """Set a reference price."""
         changed = Instrument(symbol=symbol, reference_price=int(Decimal(price) * PRICE_UNITS))
         await self._admin.update_instrument(changed, ["reference_price"], confirm_far_price=True)
 

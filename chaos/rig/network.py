@@ -97,7 +97,6 @@ class RelayNetwork(Network):
         self._ports = self._ask({"open": [[a, b, peers[b]] for a, b in pairs]})
 
     def close(self) -> None:
-        """End the relay."""
         if self._process.stdin is not None:
             self._process.stdin.close()
         self._process.wait(10)

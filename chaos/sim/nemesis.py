@@ -83,7 +83,6 @@ class Nemesis:
         self._register, self._checks, self._promoted = register, checks, promoted
 
     def start(self) -> None:
-        """Begin."""
         self._world.after(self._world.between(300, 900) * MS, self._strike)
 
     def stop(self) -> None:

@@ -240,7 +240,6 @@ class SimNode:
             self._input(self.replica.on_link_down(self.now(), peer, link))
 
     def frame(self, peer: str, link: int, frame: bytes) -> None:
-        """A frame came."""
         if not self._defer(lambda: self.frame(peer, link, frame)):
             self._input(self.replica.on_message(self.now(), peer, link, decode(frame)))
 

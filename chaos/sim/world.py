@@ -33,7 +33,6 @@ class World:
         self.events = 0
 
     def after(self, delay_ns: int, action: Callable[[], None]) -> None:
-        """Run `action` in `delay_ns`."""
         self._number += 1
         heapq.heappush(self._queue, (self.now + delay_ns, self._number, action))
 

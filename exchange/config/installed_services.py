@@ -7,7 +7,6 @@ from pathlib import Path
 
 
 def service_names() -> list[str]:
-    """The services of this installation."""
     return list(_installed())
 
 

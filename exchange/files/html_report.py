@@ -34,7 +34,6 @@ def page(title: str, parts: Iterable[str]) -> str:
 
 
 def table(headings: Iterable[str], rows: Iterable[Iterable[object]]) -> str:
-    """A table of text."""
     head = "".join(f"<th>{escape(name.replace('_', ' '))}" for name in headings)
     body = "".join(
         "<tr>" + "".join(f"<td>{escape(cell_text(cell))}" for cell in row) for row in rows

@@ -56,10 +56,8 @@ class Posting(NamedTuple):
 
 
 def money(kind: LedgerAccountKind, currency: str, amount: int, account_id: int = 0) -> Posting:
-    """A posting of money."""
     return Posting(LedgerAccount(kind, account_id, Unit(0, currency)), amount)
 
 
 def security(kind: LedgerAccountKind, instrument_id: int, qty: int, account_id: int = 0) -> Posting:
-    """A posting of securities."""
     return Posting(LedgerAccount(kind, account_id, Unit(instrument_id, "")), qty)

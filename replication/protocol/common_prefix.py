@@ -25,7 +25,6 @@ class PrefixSearch:
 
     @property
     def done(self) -> bool:
-        """Whether the search has finished."""
         return self._highest_equal >= self._upper_bound
 
     @property

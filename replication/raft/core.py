@@ -170,7 +170,6 @@ class RaftCore:
         return max(float(due) - self.now(), 0.0)
 
     def close(self) -> None:
-        """Close the journal."""
         self._raft.destroy()
 
     @property

@@ -61,7 +61,6 @@ class RawLmdb:
         self._pages = os.fstat(self._fd).st_size // self._page_bytes
 
     def close(self) -> None:
-        """Close the file."""
         os.close(self._fd)
 
     def tree(self, name: str) -> LmdbTree | None:
@@ -114,7 +113,6 @@ class RawLmdb:
         return list(nodes.values())
 
     def value(self, node: LmdbNode) -> bytes:
-        """The value of a record."""
         if not node.flags & NODE_OVERFLOWS or len(node.rest) < U64.size:
             return bytes(node.rest[: node.size])
         (first_page,) = U64.unpack_from(node.rest)

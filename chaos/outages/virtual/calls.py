@@ -85,7 +85,6 @@ class Call:
         self.end(asyncio.CancelledError())
 
     def done(self) -> bool:
-        """Whether the call has ended."""
         return self._ended.done()
 
     def add_done_callback(self, callback: Callable[[Call], object]) -> None:

@@ -155,7 +155,6 @@ class RandomTaker:
         self._chance = chance
 
     def __call__(self) -> Iterator[Command]:
-        """The commands of one step."""
         for row in self._prices.instruments:
             if self._chance.random() < TAKE_CHANCE:
                 side, other = self._chance.sample(list(SIDES), 2)

@@ -237,7 +237,6 @@ class ColumnReader(Reader):
         """The events of the wanted instruments."""
 
     def symbols(self) -> list[str]:
-        """The symbols that have events."""
         return list(dict.fromkeys(part.key.symbol for part in self.parts(lambda _: True)))
 
     def messages(self) -> Iterator[Message]:

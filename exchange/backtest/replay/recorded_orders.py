@@ -60,7 +60,6 @@ class RecordedOrders:
         return handle
 
     def cancel(self, handle: Handle) -> None:
-        """Cancel an order."""
         if handle[1]:
             self._free.append(handle[1])
         self._settle(self._market.cancel(MAKER, handle[0]))

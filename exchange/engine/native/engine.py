@@ -101,7 +101,6 @@ class NativeEngine:
 
     @property
     def name(self) -> str:
-        """NATIVE."""
         return NATIVE
 
     @property
@@ -195,7 +194,6 @@ class NativeEngine:
         ]
 
     def instrument(self, instrument_id: int) -> InstrumentView | None:
-        """One instrument."""
         rows = self._rows(v.INSTRUMENT_VIEW, "instrument", instrument_id)
         return next((InstrumentView(*_values(row)) for row in rows), None)
 
@@ -393,7 +391,6 @@ class NativeEngine:
     def records(
         self, namespace: str = "", start_key: str = "", limit: int = 0
     ) -> list[StoredRecord]:
-        """Records by namespace and key."""
         return list(_decode(STORED_RECORD, self._core.records(namespace, start_key, limit)))
 
     def instrument_risk(self, instrument_id: int) -> InstrumentRiskView | None:

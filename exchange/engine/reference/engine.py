@@ -215,7 +215,6 @@ class ReferenceEngine:
 
     @property
     def name(self) -> str:
-        """REFERENCE."""
         return REFERENCE
 
     @property
@@ -374,7 +373,6 @@ class ReferenceEngine:
         return queries.instruments(self._state)
 
     def instrument(self, instrument_id: int) -> InstrumentView | None:
-        """One instrument."""
         return queries.instrument(self._state, instrument_id)
 
     def members(self) -> list[Member]:
@@ -514,7 +512,6 @@ class ReferenceEngine:
     def records(
         self, namespace: str = "", start_key: str = "", limit: int = 0
     ) -> list[StoredRecord]:
-        """Records by namespace and key."""
         return list_records(self._state, namespace, start_key, limit)
 
     def instrument_risk(self, instrument_id: int) -> InstrumentRiskView | None:

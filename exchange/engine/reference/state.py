@@ -337,7 +337,6 @@ class State:
         self.entry_hash = 0
 
     def find_record(self, namespace: str, key: str) -> StoredRecord | None:
-        """A replicated record."""
         record: StoredRecord | None = self.records.get((namespace, key))
         return record
 
@@ -364,7 +363,6 @@ class State:
         self.note_halt(listing)
 
     def link_options(self) -> None:
-        """Link all options."""
         for listing in self.listings.values():
             self.link_option(listing)
 

@@ -62,5 +62,4 @@ class IndexDefinition(msgspec.Struct, frozen=True):
 
 
 def times(value: Decimal, factor: Fraction) -> Decimal:
-    """A decimal times a ratio."""
     return value * factor.numerator / factor.denominator

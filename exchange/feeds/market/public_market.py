@@ -151,7 +151,6 @@ class PublicMarket:
         self.log_index = head.log_index
 
     def image(self) -> MarketImage:
-        """The market as it is now."""
         states = [
             self.trading_status.of(instrument.instrument_id)
             for instrument in self.directory.instruments()

@@ -171,7 +171,6 @@ class StatusFeed:
         return MarketNotice(seq, ts_ns, event)
 
     def of(self, instrument_id: int) -> TradingState:
-        """The state of an instrument now."""
         return self._states.of(instrument_id)
 
     def states_of(self, instrument_ids: Iterable[int]) -> list[TradingState]:

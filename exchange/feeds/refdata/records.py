@@ -105,7 +105,6 @@ class Records:
                 self._read(namespace, key, check, None)
 
     def clear(self) -> None:
-        """Forget all records."""
         self.changes += 1
         self._spaces.clear()
         self._groups.clear()

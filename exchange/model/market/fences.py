@@ -83,5 +83,4 @@ def due_interest(find: FindRecord, now_ns: int) -> str:
 
 
 def fence_detail(event: str) -> str:
-    """The detail of a refusal."""
     return f"{event} is due; try again when clearing has applied it"

@@ -61,7 +61,6 @@ def declared(name: str) -> Namespace:
 
 
 def with_trait(trait: NamespaceTrait) -> tuple[str, ...]:
-    """The namespaces with a trait."""
     return tuple(name for name, row in REGISTRY.items() if trait in row.traits)
 
 

@@ -217,7 +217,6 @@ def extended_kinds(body: bytes, rules_version: int) -> dict[int, int]:
 
 
 def encode_event(event: Event, command_no: int) -> bytes:
-    """An event record."""
     kind = EVENT_KIND[type(event)]
     content = EVENTS[kind].encode(event)
     length = RECORD_HEAD_SIZE + len(content)

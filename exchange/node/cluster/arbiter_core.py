@@ -38,12 +38,10 @@ class ArbiterCore:
 
     @property
     def cluster_id(self) -> str:
-        """Identity of the cluster."""
         return self._identity[0]
 
     @property
     def node_name(self) -> str:
-        """Name of this node."""
         return self._identity[1]
 
     @property
@@ -85,7 +83,6 @@ class ArbiterCore:
         return self.epoch
 
     def status(self) -> list[NodeStatus]:
-        """This node."""
         return self._rows()
 
     def fail(self, error: BaseException) -> None:

@@ -43,7 +43,6 @@ def peer_addresses(cluster: ClusterConfig, name: str) -> dict[str, tuple[str, in
 
 
 def instances_of(cluster: ClusterConfig) -> dict[str, int]:
-    """The instance of each node."""
     return {node.name: node.instance for node in cluster.nodes}
 
 

@@ -44,7 +44,6 @@ class SnapshotExchange:
             return b""
 
     def store_chunk(self, log_index: int, chunk: int, data: bytes) -> None:
-        """Keep a chunk."""
         self._data.snapshots.put_chunk(log_index, chunk, data)
 
     def install(self, log_index: int, chain_digest: bytes, manifest: bytes, common: int) -> str:

@@ -428,7 +428,6 @@ class MarketCore:
         return found
 
     def status(self) -> list[NodeStatus]:
-        """This node."""
         return self._describe(self)
 
     async def digest(self) -> DigestResult:

@@ -47,7 +47,6 @@ class CoreCollector(Collector):
         self._since_s = min(since_s, time.time())
 
     def collect(self) -> Iterator[Metric]:
-        """All families."""
         self._core.catch_up()
         status, *peers = self._core.status()
         yield from _health(status, peers)

@@ -56,7 +56,6 @@ class GroupCommitter:
         self._due[connection] = None
 
     def flush(self, connections: Sequence[FixConnection]) -> None:
-        """Flush connections now."""
         failed = self._commit([each.session.journal for each in connections])
         stored = [each for each in connections if each.write(failed.get(each.session.journal))]
         for each in stored:  # last, because these calls may produce output that is not stored
@@ -248,7 +247,6 @@ class FixConnection(asyncio.Protocol):
         self._set_reading()
 
     def resume_writing(self) -> None:
-        """Go on."""
         self.writable.set()
         self._set_reading()
         self._flush_soon()

@@ -41,7 +41,6 @@ class PlainOrder(msgspec.Struct, gc=False):
     tags: str = ""
 
     def message(self) -> pb.NewOrder:
-        """As the API has it."""
         return pb.NewOrder(**asdict(self))
 
     def record(self) -> bytes:
@@ -65,7 +64,6 @@ class PlainCancel(msgspec.Struct, gc=False):
     side: int = 0
 
     def message(self) -> pb.CancelOrder:
-        """As the API has it."""
         return pb.CancelOrder(**asdict(self))
 
     def record(self) -> bytes:
@@ -92,7 +90,6 @@ class PlainReplace(msgspec.Struct, gc=False):
     price_scaled: bool = False
 
     def message(self) -> pb.ReplaceOrder:
-        """As the API has it."""
         fields = asdict(self)
         if fields.pop("price_scaled"):
             fields["terms"] = {"price_scaled": True}

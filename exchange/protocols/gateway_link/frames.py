@@ -18,5 +18,4 @@ GREETING_BYTES = TICKET_BYTES // 2
 
 
 def frame(kind: int, content: bytes, lane: int = 0, number: int = 0) -> bytes:
-    """One frame."""
     return HEAD.pack(len(content), kind, lane, number) + content

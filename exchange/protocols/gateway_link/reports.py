@@ -99,7 +99,6 @@ class PlainReport(msgspec.Struct, gc=False):
         return name == "transact_time"
 
     def message(self) -> pb.ExecutionReport:
-        """As the API has it."""
         fields = asdict(self)
         del fields["ts_ns"]
         return pb.ExecutionReport(transact_time=self.transact_time, **fields)

@@ -48,7 +48,6 @@ class RequestOrigin(NamedTuple):
         self.log.add(self.event(kind, detail))
 
     def event(self, kind: str, detail: str = "") -> AccessEvent:
-        """The request as an access event."""
         principal = self.principal
         return AccessEvent(
             ts_ns=time.time_ns(),
@@ -202,7 +201,6 @@ def numbers_in(page: PackedAccessEvents) -> range:
 
 
 def unpacked(page: PackedAccessEvents) -> Iterator[AccessEvent]:
-    """The events of a page."""
     log_id = page.log_id
     origins = list(page.origins)
     for number, row in enumerate(ROW.iter_unpack(page.rows), page.first_number):

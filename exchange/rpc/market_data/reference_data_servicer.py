@@ -24,7 +24,6 @@ class ReferenceDataServicer:
     async def GetInstrument(
         self, request: pb.GetInstrumentRequest, call: Call
     ) -> pb.GetInstrumentResponse:
-        """One instrument."""
         number = named_instrument(self._core.directory, request.symbol).instrument_id
         view = await self._core.query(lambda engine: engine.instrument(number))
         if view is None:

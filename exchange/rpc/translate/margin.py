@@ -112,7 +112,6 @@ def describe_mark(view: InstrumentRiskView, instrument: Instrument) -> margin_pb
 def matching_rules_of(
     given: matching_pb.MatchingRules, instrument: Instrument, directory: Directory
 ) -> MatchingRules:
-    """The matching rules of one instrument."""
     lead = named_member(directory, given.lead_member).member_id if given.lead_member else 0
     if bool(lead) != bool(given.lead_bp):
         missing = "lead_bp" if lead else "lead_member"
@@ -178,7 +177,6 @@ def describe_valuation(
 
 
 def runaway_limits_of(given: runaway_pb.RunawayLimits, directory: Directory) -> RunawayLimits:
-    """One set of runaway limits."""
     scope = KillScope.ACCOUNT if given.account else KillScope.MEMBER
     target_id = named_member(directory, check.required_name(given.member, "member")).member_id
     if given.account:
@@ -195,7 +193,6 @@ def runaway_limits_of(given: runaway_pb.RunawayLimits, directory: Directory) -> 
 def describe_runaway_limits(
     limits: RunawayLimits, directory: Directory
 ) -> runaway_pb.RunawayLimits:
-    """One set of runaway limits."""
     member, account = directory.target_names(limits.scope, limits.target_id)
     return runaway_pb.RunawayLimits(
         member=member,

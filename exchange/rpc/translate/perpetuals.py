@@ -105,7 +105,6 @@ def _tiers(rows: Sequence[pb.MarginTier]) -> Iterator[MarginTier]:
 
 
 def describe_terms(terms: PerpetualTerms, directory: Directory) -> pb.PerpetualTerms:
-    """All terms of a perpetual."""
     member, account = directory.target_names(KillScope.ACCOUNT, terms.insurance_account_id)
     message = describe_numbers(terms)
     message.symbol = directory.symbol(terms.instrument_id)
@@ -138,7 +137,6 @@ def describe_numbers(terms: PerpetualTerms) -> pb.PerpetualTerms:
 def describe_perpetual(
     view: PerpetualView, listed: Instrument, directory: Directory
 ) -> pb.Perpetual:
-    """A perpetual as it stands."""
     message = pb.Perpetual(
         symbol=listed.symbol,
         currency=listed.currency,

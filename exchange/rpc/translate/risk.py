@@ -70,7 +70,6 @@ def account_limits_of(message: pb.AccountLimits, account_id: int) -> risk.Accoun
 
 
 def member_limits_of(message: pb.MemberLimits, member_id: int) -> risk.MemberLimits:
-    """Limits of a member."""
     return risk.MemberLimits(
         member_id=member_id,
         fee_tier=check.at_most(message.fee_tier, TIER_MAX, "fee_tier"),
@@ -133,7 +132,6 @@ def describe_settings(view: RiskView, directory: Directory) -> pb.GetRiskSetting
 
 
 def describe_limits(limits: risk.AccountLimits, directory: Directory) -> pb.AccountLimits:
-    """Limits of an account."""
     owner, name = _account(limits.account_id, directory)
     message = pb.AccountLimits(
         member=owner,

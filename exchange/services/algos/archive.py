@@ -52,7 +52,6 @@ class AlgoArchive:
         await self._store.write(lambda db: db.execute(_PUT, row).close())
 
     async def get(self, topic: str, key: object, kind: type[T]) -> T | None:
-        """One document."""
         query = sa.select(_ROWS.c.document).where(_ROWS.c.id == f"{topic}/{key}")
         return next(iter(await self._read(query, kind)), None)
 

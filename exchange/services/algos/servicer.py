@@ -124,19 +124,16 @@ class AlgoServicer:
     async def PauseParent(
         self, request: pb.PauseParentRequest, call: Call
     ) -> pb.PauseParentResponse:
-        """Pause a parent."""
         return pb.PauseParentResponse(parent=await self._change(request, call, Parent.pause))
 
     async def ResumeParent(
         self, request: pb.ResumeParentRequest, call: Call
     ) -> pb.ResumeParentResponse:
-        """Resume a parent."""
         return pb.ResumeParentResponse(parent=await self._change(request, call, Parent.resume))
 
     async def CancelParent(
         self, request: pb.CancelParentRequest, call: Call
     ) -> pb.CancelParentResponse:
-        """Cancel a parent."""
         return pb.CancelParentResponse(parent=await self._change(request, call, Parent.cancel))
 
     async def GetParent(self, request: pb.GetParentRequest, call: Call) -> pb.GetParentResponse:

@@ -56,8 +56,6 @@ class AuditBlock(msgspec.Struct, array_like=True, dict=True):
     def of(
         cls, batches: list[EventBatch], access: Sequence[Access], directory: Directory
     ) -> AuditBlock:
-        """A new block."""
-
         @cache
         def label(instrument_id: int, *accounts: int) -> bytes:
             listed = directory.instrument(instrument_id)
@@ -101,7 +99,6 @@ class AuditBlock(msgspec.Struct, array_like=True, dict=True):
 
     @cached_property
     def outline(self) -> AccessSummary:
-        """Of `access`."""
         return AccessSummary(self.access)
 
     def leaf_hashes(self) -> bytes:

@@ -34,7 +34,6 @@ class LostNames(Directory):
         return super().instrument(instrument_id) or self._present.instrument(instrument_id)
 
     def symbol(self, instrument_id: int) -> str:
-        """Its symbol."""
         return super().symbol(instrument_id) or self._present.symbol(instrument_id)
 
     def member(self, member_id: int) -> Member | None:

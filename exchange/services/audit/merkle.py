@@ -14,7 +14,6 @@ Subtrees = Callable[[int, int], bytes]
 
 
 def leaf_hash(leaf: bytes) -> bytes:
-    """The hash of a record."""
     return sha256(b"\0" + leaf).digest()
 
 

@@ -69,7 +69,6 @@ class AuditServicer:
     async def GetAuditKeys(
         self, request: pb.GetAuditKeysRequest, call: Call
     ) -> pb.GetAuditKeysResponse:
-        """The public keys."""
         return pb.GetAuditKeysResponse(document=to_json(KeyList(self._keyring.public)))
 
     async def RotateAuditKey(

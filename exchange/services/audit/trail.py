@@ -210,7 +210,6 @@ class TrailReader:
             raise NotAuthentic("the index of forks does not match their records")
 
     def leaf(self, index: int) -> bytes:
-        """One leaf."""
         return self._leaves(index, 1)[0]
 
     def subtree(self, height: int, position: int) -> bytes:

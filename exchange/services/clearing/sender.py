@@ -214,7 +214,6 @@ class EngineCommandSender:
         )
 
     async def rename(self, instrument: int, symbol: str) -> None:
-        """Change a symbol."""
         await self._client.rename_instrument(self._symbol(instrument), symbol, request_id=self._id)
 
     async def reprice(self, instrument: int, price: int) -> None:

@@ -126,5 +126,4 @@ class RedoLog:
                 fsync_directory(self._directory)
 
     def close(self) -> None:
-        """Close the file."""
         self._open.close()

@@ -296,7 +296,6 @@ class SessionStore:
             raise
 
     def sessions(self) -> list[Any]:
-        """The rows of all sessions."""
         self.settle()
         return self.read("SELECT * FROM fix_sessions ORDER BY comp_id")
 
@@ -335,7 +334,6 @@ class SessionStore:
             self.execute("DELETE FROM fix_notes WHERE comp_id = ?", comp_id)
 
     def note_for_all(self, topic: str, key: int) -> None:
-        """Give every session a note."""
         self.settle()
         with self.transaction():
             self.execute("DELETE FROM fix_notes WHERE topic = ? AND id = ?", topic, key)

@@ -220,7 +220,6 @@ def from_row(row: sa.Row[Any]) -> Payment:
 
 
 def load(db: sa.Connection, key: str) -> Payment | None:
-    """The payment with an id."""
     row = db.execute(PAYMENTS.select().filter_by(id=key)).first()
     return from_row(row) if row else None
 

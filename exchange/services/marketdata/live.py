@@ -121,7 +121,6 @@ class LiveServicer(ProductServicer):
     async def DeleteIndex(
         self, request: pb.DeleteIndexRequest, call: Call
     ) -> pb.DeleteIndexResponse:
-        """Remove an index."""
         await self.catch_up()
         if request.name not in self._market.state.indices:
             raise ClientFault("NOT_FOUND", f"there is no index {request.name!r}", field="name")

@@ -37,7 +37,6 @@ def quote(market: MarketProducts, instrument: Instrument) -> pb.Quote:
 
 
 def candle(bar: Bar) -> pb.Candle:
-    """A candle."""
     return pb.Candle(
         start_ns=bar.start_ns,
         open=bar.open,

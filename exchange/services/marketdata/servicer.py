@@ -244,7 +244,6 @@ class ProductServicer:
         return self._market.directory.account(account_id)
 
     async def GetIndices(self, request: pb.GetIndicesRequest, call: Call) -> pb.GetIndicesResponse:
-        """All indices."""
         market = self._market
         found = [messages.index(market, *one) for one in sorted(market.state.indices.items())]
         return pb.GetIndicesResponse(seq=market.seq, indices=found)

@@ -42,7 +42,6 @@ class ClientIdEntry(NamedTuple):
 
 
 def rows_of(names: Iterable[ClientIdEntry]) -> list[tuple[Any, ...]]:
-    """The rows for new names."""
     rows, stems = [], defaultdict(list)
     for name in names:
         if name.cl_ord_id and "\0" not in name.cl_ord_id:  # PostgreSQL takes no NUL

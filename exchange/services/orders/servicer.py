@@ -54,7 +54,6 @@ class OrderHistoryServicer:
     async def GetOrderRecord(
         self, request: pb.GetOrderRecordRequest, call: Call
     ) -> pb.GetOrderRecordResponse:
-        """One order."""
         order_id = request.order_id
         if bool(order_id) == bool(identifier(request.cl_ord_id, "cl_ord_id")):
             raise invalid("order_id", "exactly one of order_id and cl_ord_id is required")

@@ -51,7 +51,6 @@ def write_document(job: ReportJob, message: str, root: str, lines: Iterable[str]
 
 
 def lei(job: ReportJob, member_id: int) -> str:
-    """A member's LEI."""
     member = job.directory.member(member_id)
     if member and not member.lei:
         job.problems.add(f"member {member.name} has no LEI")
@@ -59,7 +58,6 @@ def lei(job: ReportJob, member_id: int) -> str:
 
 
 def isin(job: ReportJob, instrument: Instrument) -> str:
-    """An instrument's ISIN."""
     if not instrument.isin:
         job.problems.add(f"instrument {instrument.symbol} has no ISIN")
     return instrument.isin

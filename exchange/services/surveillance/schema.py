@@ -76,7 +76,6 @@ def checkpoint(db: sa.Connection, shard: int) -> bytes:
 
 
 def save_checkpoint(db: sa.Connection, shard: int, state: bytes) -> None:
-    """Replace it."""
     if shard:
         db.execute(SHARD_CHECKPOINTS.delete().filter_by(shard=shard))
         db.execute(SHARD_CHECKPOINTS.insert(), {"shard": shard, "state": state})

@@ -41,7 +41,6 @@ class SurveillanceServicer:
         self._ctx, self._watcher, self._deciding = ctx, watcher, asyncio.Lock()
 
     async def ListAlerts(self, request: pb.ListAlertsRequest, call: Call) -> pb.ListAlertsResponse:
-        """A page of alerts."""
         directory, period = self._ctx.directory, lookups.period(request)
         size, before = lookups.page(request)
         status = request.status and one_of(request.status, STATUS_AFTER.values(), "status")

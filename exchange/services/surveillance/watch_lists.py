@@ -123,7 +123,6 @@ def unreadable_row(directory: Directory) -> str:
 
 
 def entries(directory: Directory, name: str) -> list[WatchListEntry]:
-    """The rows of a list."""
     return directory.records.values(NAMESPACES[name], WatchListEntry)
 
 

@@ -61,7 +61,6 @@ class Problem(Exception):
         return msgspec.json.encode({"type": "about:blank", "title": title, **self.fields()})
 
     def response(self) -> web.Response:
-        """The HTTP response."""
         return web.Response(
             status=self.status,
             body=self.document(),

@@ -40,7 +40,6 @@ class MatchingState(msgspec.Struct, gc=False):
     is_ipo: int = 0
 
     def top(self, side: int) -> TopOrder:
-        """The top order of a side."""
         return self.top_bid if side == Side.BUY else self.top_ask
 
     def within_band(self, side: int, price: int) -> int:

@@ -41,7 +41,6 @@ _DELIVERABLE_FORM = "give an option's id, and the id and quantity of other share
 
 
 def put_record(state: State, out: Emitter, command: PutRecord, origin: Origin) -> None:
-    """Carry out one PutRecord."""
     request = (command.request_id, command.operator)
     record = state.records.get((command.namespace, command.key))
     is_retry = record is not None and record.request_id == command.request_id

@@ -65,7 +65,6 @@ def _open(state: State, out: Emitter, command: SessionOpened) -> None:
 
 
 def session_closed(state: State, out: Emitter, command: SessionClosed, origin: Origin) -> None:
-    """Carry out one SessionClosed."""
     session = state.sessions.get(command.session_id)
     if session is None:
         detail = str(command.session_id)

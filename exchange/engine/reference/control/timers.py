@@ -75,7 +75,6 @@ class Timers:
         self._agenda: SortedList = SortedList()
 
     def add(self, ts_ns: int, kind: TimerKind, target_id: int) -> None:
-        """Schedule a timer."""
         self._agenda.add((ts_ns, kind.value, target_id))
 
     def discard(self, ts_ns: int, kind: TimerKind, target_id: int) -> None:

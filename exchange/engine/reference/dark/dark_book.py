@@ -106,7 +106,6 @@ class DarkBook:
         self._touched = touched
 
     def side(self, side: int) -> DarkSide:
-        """The orders of a side."""
         return self.bids if side == _BUY else self.offers
 
     def opposite(self, side: int) -> DarkSide:

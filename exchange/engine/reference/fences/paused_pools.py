@@ -16,11 +16,9 @@ def paused_accounts(state: State) -> frozenset[int]:
 
 
 def is_paused(state: State, account_id: int) -> bool:
-    """Whether an account is one of them."""
     return account_id in state.fences.of_account and account_id in paused_accounts(state)
 
 
 def has_paused_position(state: State, instrument_id: int) -> bool:
-    """Whether one of them has a position in an instrument."""
     paused = paused_accounts(state)
     return any(state.closed_by(x, instrument_id, side) for x in paused for side in Side)

@@ -110,7 +110,6 @@ def reject_request(
 
 
 def cancel_order(state: State, out: Emitter, command: CancelOrder, origin: Origin) -> None:
-    """Carry out one CancelOrder."""
     command = scoped(state, command, origin)
     if answer_repeat(state, out, command, origin):
         return

@@ -48,14 +48,12 @@ _QUOTE = OrderFlag.QUOTE.value
 
 
 def new_order(state: State, out: Emitter, command: NewOrder, origin: Origin) -> None:
-    """Carry out one NewOrder."""
     _new_order(state, out, command, NO_TERMS, origin)
 
 
 def new_order_with_terms(
     state: State, out: Emitter, command: NewOrderWithTerms, origin: Origin
 ) -> None:
-    """Carry out one NewOrderWithTerms."""
     _new_order(state, out, command.order, command.terms, origin)
 
 

@@ -47,7 +47,6 @@ class _Fault(NamedTuple):
 
 
 def new_order_list(state: State, out: Emitter, command: NewOrderList, origin: Origin) -> None:
-    """Carry out one NewOrderList."""
     if len(command.orders) not in LIST_SIZES:
         out.emit(CommandIgnored(origin.kind, "a list has 2 or 3 orders"))
         return

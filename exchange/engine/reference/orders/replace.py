@@ -135,14 +135,12 @@ class _Requeue(Change):
 
 
 def replace_order(state: State, out: Emitter, command: ReplaceOrder, origin: Origin) -> None:
-    """Carry out one ReplaceOrder."""
     _replace_order(state, out, command, NOTHING_CHANGED, origin)
 
 
 def replace_order_with_terms(
     state: State, out: Emitter, command: ReplaceOrderWithTerms, origin: Origin
 ) -> None:
-    """Carry out one ReplaceOrderWithTerms."""
     _replace_order(state, out, command.replace, command.terms, origin)
 
 

@@ -127,7 +127,6 @@ class PerpetualPosition(msgspec.Struct, gc=False):
 
     @property
     def pool(self) -> Pool:
-        """The pool that backs it."""
         return self.isolated_pool if self.is_isolated else self.wallet
 
     @property

@@ -183,7 +183,6 @@ _LISTS_OF_RULES_11 = len(Parcel._fields)
 
 
 def pack(parcel: Parcel, rules_version: int, annex: ParcelAnnex = NO_ANNEX) -> bytes:
-    """The bytes of a parcel."""
     parts = []
     count = _LISTS_OF_RULES_10 if rules_version >= RULES_10 else _LISTS_OF_RULES_9
     count += bool(parcel.valuations)

@@ -43,12 +43,10 @@ def _load_head(state: State, row: r.RiskHeadRow) -> None:
 
 
 def account_limits(state: State) -> list[AccountLimits]:
-    """All account limits, by account."""
     return [limits for _, limits in sorted(state.risk.stated_limits.items())]
 
 
 def member_limits(state: State) -> list[MemberLimits]:
-    """All member limits, by member."""
     return [limits for _, limits in sorted(state.risk.member_limits.items())]
 
 

@@ -64,7 +64,6 @@ class AccessServicer(UserServicer):
     async def CreateApiKey(
         self, request: pb.CreateApiKeyRequest, call: Call
     ) -> pb.CreateApiKeyResponse:
-        """Issue a key."""
         self._core.refuse_commands()
         if bool(request.member or request.operator) == bool(request.user):
             raise invalid("member", "name the owner: either a user, or a member or operator")

@@ -77,7 +77,6 @@ class UserServicer:
         )
 
     async def CreateUser(self, request: pb.CreateUserRequest, call: Call) -> pb.CreateUserResponse:
-        """Add a user."""
         self._core.refuse_commands()
         name, given = request.user.name, request.user
         check_name(name, "name")
@@ -114,7 +113,6 @@ class UserServicer:
         return pb.UpdateUserResponse(header=response_header(self._core), user=_message(name, user))
 
     async def DeleteUser(self, request: pb.DeleteUserRequest, call: Call) -> pb.DeleteUserResponse:
-        """Remove a user."""
         self._managed(request.name, call.principal)
         await write_record(self._core, call, USERS, request.name, None)
         return pb.DeleteUserResponse(header=response_header(self._core))

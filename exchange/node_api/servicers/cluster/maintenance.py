@@ -80,7 +80,6 @@ class MaintenanceServicer(ClusterControlServicer):
     async def SetIdWindow(
         self, request: pb.SetIdWindowRequest, call: Call
     ) -> pb.SetIdWindowResponse:
-        """Change the id window."""
         desk, asked = AdminSubmitter(self._market), request.window
         by = desk.signature(call, request.request_id)
         for field, most in (("horizon_s", HORIZON_S_MAX), ("recent", RECENT_MAX)):

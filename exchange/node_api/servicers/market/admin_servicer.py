@@ -51,7 +51,6 @@ class AdminServicer(AuctionControl):
     async def CreateInstrument(
         self, request: pb.CreateInstrumentRequest, call: Call
     ) -> pb.CreateInstrumentResponse:
-        """Add an instrument."""
         by = self._desk.signature(call, request.request_id)
         command = CreateInstrument(
             **by,
@@ -106,7 +105,6 @@ class AdminServicer(AuctionControl):
     async def SplitInstrument(
         self, request: pb.SplitInstrumentRequest, call: Call
     ) -> pb.SplitInstrumentResponse:
-        """Split an instrument."""
         by = self._desk.signature(call, request.request_id)
         symbol = fields.required_name(request.symbol, "symbol")
         command = SplitInstrument(

@@ -45,7 +45,6 @@ class MarketControl:
     async def OpenSession(
         self, request: pb.OpenSessionRequest, call: Call
     ) -> pb.OpenSessionResponse:
-        """Open the trading session."""
         by = self._desk.signature(call, request.request_id)
         command = OpenSession(
             **by,
@@ -58,7 +57,6 @@ class MarketControl:
     async def CloseSession(
         self, request: pb.CloseSessionRequest, call: Call
     ) -> pb.CloseSessionResponse:
-        """Close the trading session."""
         by = self._desk.signature(call, request.request_id)
         command = CloseSession(
             **by,

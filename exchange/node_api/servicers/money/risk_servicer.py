@@ -152,7 +152,6 @@ class RiskServicer:
         )
 
     async def BustTrade(self, request: pb.BustTradeRequest, call: Call) -> pb.BustTradeResponse:
-        """Undo a trade."""
         by = self._desk.signature(call, request.request_id)
         command = c.BustTrade(
             **by,
@@ -164,7 +163,6 @@ class RiskServicer:
     async def CorrectTrade(
         self, request: pb.CorrectTradeRequest, call: Call
     ) -> pb.CorrectTradeResponse:
-        """Correct a trade."""
         by = self._desk.signature(call, request.request_id)
         command = c.CorrectTrade(
             **by,

@@ -76,7 +76,6 @@ class OrderServicer(OrderQueries):
     async def SubmitOrder(
         self, request: pb.SubmitOrderRequest, call: Call
     ) -> pb.SubmitOrderResponse:
-        """Enter one order."""
         member_id = member_id_of(call.principal, self._core.directory)
         required_message(request, "order")
         if not request.order.flags & OrderFlag.PRICE_SCALED.value:
@@ -110,7 +109,6 @@ class OrderServicer(OrderQueries):
     async def CancelOrder(
         self, request: pb.CancelOrderRequest, call: Call
     ) -> pb.CancelOrderResponse:
-        """Cancel one order."""
         member_id = member_id_of(call.principal, self._core.directory)
         required_message(request, "cancel")
         command = cancel_order(request.cancel, member_id, self._core.directory)
@@ -122,7 +120,6 @@ class OrderServicer(OrderQueries):
     async def ReplaceOrder(
         self, request: pb.ReplaceOrderRequest, call: Call
     ) -> pb.ReplaceOrderResponse:
-        """Change one order."""
         member_id = member_id_of(call.principal, self._core.directory)
         required_message(request, "replace")
         command = replace_order(request.replace, member_id, self._core.directory)

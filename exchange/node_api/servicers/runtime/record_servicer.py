@@ -39,7 +39,6 @@ class RecordServicer:
         self._desk = AdminSubmitter(core)
 
     async def PutRecord(self, request: pb.PutRecordRequest, call: Call) -> pb.PutRecordResponse:
-        """Write a record."""
         _check_namespace(request.namespace, call)
         by = self._desk.signature(call, request.request_id)
         value = check.record_value(request.value)
@@ -57,7 +56,6 @@ class RecordServicer:
     async def DeleteRecord(
         self, request: pb.DeleteRecordRequest, call: Call
     ) -> pb.DeleteRecordResponse:
-        """Delete a record."""
         _check_namespace(request.namespace, call)
         by = self._desk.signature(call, request.request_id)
         command = DeleteRecord(_expected(request), *_name(request), **by)
@@ -66,7 +64,6 @@ class RecordServicer:
         return await self._desk.answer(command, pb.DeleteRecordResponse)
 
     async def GetRecord(self, request: pb.GetRecordRequest, call: Call) -> pb.GetRecordResponse:
-        """Read a record."""
         operator_of(call.principal)
         namespace, key = _name(request)
         found = await self._core.query(lambda engine: engine.records(namespace, key, 1))
@@ -76,7 +73,6 @@ class RecordServicer:
     async def ListRecords(
         self, request: pb.ListRecordsRequest, call: Call
     ) -> pb.ListRecordsResponse:
-        """A page of records."""
         operator_of(call.principal)
         namespace, prefix = check.required_name(request.namespace, "namespace"), request.prefix
         size = min(page_size(request.page_size), PAGE_RECORDS_MAX)

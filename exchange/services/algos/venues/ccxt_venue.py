@@ -102,7 +102,6 @@ class CcxtVenue:
             return self._outcome(instrument, child, order)
 
     async def close(self) -> None:
-        """Disconnect."""
         if self._loading:
             cancel_until_done(self._loading)
         await self._client.close()

@@ -100,7 +100,6 @@ class FixVenue:
         return None if report.get(103) == _UNKNOWN_ORDER else _outcome(instrument, child, report)
 
     async def close(self) -> None:
-        """Disconnect."""
         if self._link:
             self._link[1].close()
 

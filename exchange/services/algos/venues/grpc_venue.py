@@ -112,7 +112,6 @@ class GrpcVenue:
         return await self._outcome(instrument, child, order)
 
     async def close(self) -> None:
-        """Disconnect."""
         await self.client.close()
 
     async def _check_terms(self, instrument: Instrument, symbol: str) -> None:

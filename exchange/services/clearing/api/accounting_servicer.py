@@ -38,7 +38,6 @@ class AccountingServicer:
         self._moving = asyncio.Lock()
 
     async def ListHouseAccounts(self, request: pb.ListHouseAccountsRequest, call: Call) -> Any:
-        """List balances."""
         await self._reach(request.date)
         return await self._keeper.look(partial(reports.house_accounts, request=request))
 

@@ -65,14 +65,12 @@ class IncidentServicer:
     async def ListIncidents(
         self, request: pb.ListIncidentsRequest, call: Call
     ) -> pb.ListIncidentsResponse:
-        """List progress."""
         await self._keeper.sync()
         return await self._keeper.look(partial(_incidents, request))
 
     async def ListIncidentTrades(
         self, request: pb.ListIncidentTradesRequest, call: Call
     ) -> pb.ListIncidentTradesResponse:
-        """List outcomes."""
         await self._keeper.sync()
         return await self._keeper.look(partial(_outcomes, request))
 

@@ -194,7 +194,6 @@ def exposures(books: ClearingBooks, request: Any, scope: QueryScope) -> pb.ListE
 def actions(
     books: ClearingBooks, request: Any, _scope: QueryScope
 ) -> pb.ListCorporateActionsResponse:
-    """Corporate actions."""
     rows, token = page(request, books.actions.ordered())
     return pb.ListCorporateActionsResponse(actions=map(views.action, rows), next_page_token=token)
 

@@ -288,7 +288,6 @@ class ClearingServicer:
         return await self._submit(request, call)
 
     async def ListClearedTrades(self, request: Any, call: Call) -> pb.ListClearedTradesResponse:
-        """List confirmations."""
         wanted = await self._read(_selection, request, call)
         accounts = None if wanted.accounts is None else set(wanted.accounts)
 
@@ -302,7 +301,6 @@ class ClearingServicer:
         return await self._keeper.store.read(read)
 
     async def ListClearingEntries(self, request: Any, call: Call) -> pb.ListClearingEntriesResponse:
-        """List the journal."""
         wanted = await self._read(_selection, request, call)
         rows = await self._keeper.store.read(
             lambda db: list(ClearingHistory(db).entries(wanted, movements=True))
@@ -315,8 +313,6 @@ class ClearingServicer:
     async def ListTaxLots(
         self, request: pb.ListTaxLotsRequest, call: Call
     ) -> pb.ListTaxLotsResponse:
-        """List lots."""
-
         def read(report: AccountReport) -> pb.ListTaxLotsResponse:
             lots, token = listings.page(request, report.lots(closed=request.closed))
             return pb.ListTaxLotsResponse(lots=map(report.lot_view, lots), next_page_token=token)

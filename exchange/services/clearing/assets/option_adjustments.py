@@ -44,7 +44,6 @@ class ShareConsideration(NamedTuple):
 
     @property
     def price_after(self) -> Fraction:
-        """Of one new share."""
         return (self.price - self.cash) / self.shares
 
 

@@ -117,7 +117,6 @@ class ClearingHistory:
             tables.insert(self.db, *self._added.popitem())
 
     def trade(self, trade_id: int) -> TradeRow | None:
-        """One trade."""
         key, columns = _id(trade_id), TRADES.c
         for wanted in (
             sa.and_(columns.id == key, columns.trade_id.is_(None)),

@@ -181,7 +181,6 @@ class ClearingMarket:
         raise unknown_instrument(symbol)
 
     def member(self, name: str) -> int:
-        """The id of a member."""
         for key, known in self.members.items():
             if known == name:
                 return key

@@ -242,7 +242,6 @@ class ClearingBooks:
 
     @property
     def rules(self) -> Rules:
-        """The rules in force."""
         return self.head.rules
 
     def has_risk_model(self, instrument: Instrument) -> bool:
@@ -267,7 +266,6 @@ class ClearingBooks:
         return bool(self.shards) and self.head.is_by_shard
 
     def shard_of(self, key: int) -> int:
-        """The shard of an instrument."""
         return self.market.traded_on.get(key, 0)
 
     def paid_on(self, shard: int) -> dict[str, Any]:
@@ -288,7 +286,6 @@ class ClearingBooks:
         save_all(self.history.db, parts)
 
     def holds_on(self, shard: int) -> TrackedTable[tuple[int, str], tuple[int, int]]:
-        """The `holds` of a shard."""
         return self._shard_holds[shard] if shard else self.holds
 
     def total(self, account: int, unit: str) -> int:

@@ -104,7 +104,6 @@ def balance(
 
 
 def entry(market: ClearingMarket, row: AccountJournalRow) -> pb.ClearingEntry:
-    """A journal row."""
     asset, amount = market.shown(row)
     return pb.ClearingEntry(
         date=row.date,
@@ -117,7 +116,6 @@ def entry(market: ClearingMarket, row: AccountJournalRow) -> pb.ClearingEntry:
 
 
 def action(row: CorporateActionRecord) -> pb.CorporateAction:
-    """A corporate action."""
     new, old = row.ratio
     return pb.CorporateAction(
         id=row.id,

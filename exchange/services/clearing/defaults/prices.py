@@ -90,7 +90,6 @@ class CloseOutPrices:
         self.rate_pairs: set[int] = set()
 
     def of(self, instrument: Instrument) -> int:
-        """The close-out price."""
         key = instrument.instrument_id
         known = self._case.prices.get(key) or self._case.fixed.get(key)
         stated = self._case.prices if self._case.is_fenced else None

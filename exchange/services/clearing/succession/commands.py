@@ -54,7 +54,6 @@ class DefaultCommands:
         await fence.stop_payouts(self._keeper, member)
 
     async def allow_payouts(self, member: str) -> None:
-        """End that."""
         await fence.allow_payouts(self._keeper, member)
 
     async def find_investors(self, member: int) -> None:

@@ -121,7 +121,6 @@ async def stop_payouts(keeper: Bookkeeper, member: str) -> None:
 
 
 async def allow_payouts(keeper: Bookkeeper, member: str) -> None:
-    """End that."""
     with ignoring("UNKNOWN_RECORD"):
         await keeper.ctx.home.client.delete_record(DEFAULTERS, member)
 

@@ -60,7 +60,6 @@ class SanctionsListServicer:
     async def DeleteSanctionsList(
         self, request: pb.DeleteSanctionsListRequest, call: Call
     ) -> pb.DeleteSanctionsListResponse:
-        """Delete a list."""
         name = checked_note(request.list, "list")
         if name not in await self._screening.lists():
             raise ClientFault("NOT_FOUND", f"there is no list {name!r}; see `exctl kyc lists`")

@@ -83,7 +83,6 @@ class SupportServicer:
     async def GetCustomer(
         self, request: pb.GetCustomerRequest, call: Call
     ) -> pb.GetCustomerResponse:
-        """The record."""
         customers = self._customers
         customer = await customers.requested(request, call)
         self._audit(call, "GetCustomer", customer)

@@ -135,7 +135,6 @@ class GrpcHost(grpc.aio.ServerInterceptor):
         await self._approvals.keep_carrying_out(Call(NOBODY, self._shutdown))
 
     async def stop(self) -> None:
-        """Stop serving."""
         self._health.end()
         self._shutdown.begin()
         await self._server.stop(LAST_WORDS_S)

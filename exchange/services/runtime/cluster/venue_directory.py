@@ -40,7 +40,6 @@ class VenueDirectory(Directory):
         self._renumbered: dict[int, tuple[Instrument, Instrument]] = {}
 
     def instrument(self, instrument_id: int) -> Instrument | None:
-        """The instrument with this id."""
         found = self._listing(self.symbol(instrument_id))
         return self._as(instrument_id, *found) if found else None
 

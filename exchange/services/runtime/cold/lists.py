@@ -173,7 +173,6 @@ class RankedColdList(_ColdList):
         self._bits = bits
 
     def chunks(self, rows: Iterable[Row]) -> Iterator[NewChunk]:
-        """Pack rows."""
         for bucket, own in groupby(sorted(rows), lambda row: row[0] >> self._bits):
             yield self._chunk(bucket, {b"": list(own)})
 
@@ -211,7 +210,6 @@ class GroupedColdList(_ColdList):
     """
 
     def chunks(self, rows: Iterable[tuple[Group, Row]]) -> Iterator[NewChunk]:
-        """Pack rows."""
         groups: defaultdict[Group, list[Row]] = defaultdict(list)
         for group, row in rows:
             groups[group].append(row)

@@ -77,7 +77,6 @@ class LocalCache:
         self.db.commit()
 
     def close(self) -> None:
-        """Close the file."""
         self.db.close()
 
 

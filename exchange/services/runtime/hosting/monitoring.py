@@ -46,7 +46,6 @@ class HostCollector(Collector):
         self._shared, self._runners = shared, runners
 
     def collect(self) -> Iterator[Metric]:
-        """All families."""
         link, by = self._shared.link, ["service"]
         healthy = GaugeMetricFamily(HEALTHY, "1 = no alarms", labels=by)
         lag = GaugeMetricFamily("lockstep_service_lag_events", "Events not yet read", labels=by)

@@ -256,7 +256,6 @@ class CommitCount:
         return StoreWentBack(self._service)
 
     def close(self) -> None:
-        """Close the file."""
         self.buffered.release()
         self._map.close()
         self._file.close()

@@ -65,7 +65,6 @@ def last_kept(fork: Fork, known: KnownForks, present: Iterable[Fork]) -> int:
 
 
 def known_forks(forks: Iterable[Fork]) -> dict[int, int]:
-    """Forks as `KnownForks`."""
     return {fork.first_seq: fork.fork_seq for fork in forks}
 
 

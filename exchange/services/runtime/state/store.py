@@ -270,7 +270,6 @@ class Store:
             self.marks[key] = value
 
     async def rows(self, query: sa.Executable) -> Sequence[sa.Row[Any]]:
-        """The rows of one query."""
         return await self.read(lambda db: db.execute(query).all())
 
     async def execute(self, statement: sa.Executable, *, is_routine: bool = False) -> int:

@@ -82,7 +82,6 @@ class BeneficialOwners:
         return self.groups().get(main, main)
 
     def party_of(self, account: int) -> int:
-        """The party of an account."""
         return self.party(self.groups().get(account, account))
 
     def related_to(self, account: int) -> set[int]:

@@ -137,7 +137,6 @@ def quote_view(market: Market, row: products.Quote) -> Quote:
 
 
 def trade_view(market: Market, row: messages.Trade) -> Trade:
-    """A public trade."""
     market = market.at(row)
     return Trade(
         trade_id=str(row.trade_id),
@@ -153,7 +152,6 @@ def trade_view(market: Market, row: messages.Trade) -> Trade:
 
 
 def candle_view(market: Market, row: products.Candle) -> Candle:
-    """A candle."""
     return Candle(
         time=time_text(row.start_ns),
         open=market.price(row.open),

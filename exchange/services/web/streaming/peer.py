@@ -75,7 +75,6 @@ class WebSocketPeer:
             self._transport.write(frames)
 
     def send(self, message: object) -> None:
-        """Send one JSON message."""
         self.write(frame(msgspec.json.encode(message)))
 
     def close(self, code: int, reason: str) -> None:
