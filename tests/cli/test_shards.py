@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 import os
 import signal
+import socket
 import tomllib
 
 import pytest
 
 from cli.local.local_exchange import running
 from cli.local.ports import free_ports
+from cli.local.shard_files import SHARDS_FILE, lay_out_shards, read_layout
 from tests.cli.conftest import Exctl, Up, exchange, run
 from tests.waiting import until
 
@@ -183,3 +185,21 @@ def test_a_directory_keeps_its_form(tmp_path):
     )
     assert "none can be removed" in up(tmp_path, "--shards", "1").stderr
     assert "without --single" in up(tmp_path, "--single").stderr
+
+
+def test_a_shard_whose_port_is_taken_names_the_file_that_moves_it(tmp_path):
+    data = tmp_path / "data"
+    lay_out_shards(data, 2, 0, single=True)
+    taken_port = read_layout(data).shards[1].port
+    with socket.create_server(("127.0.0.1", taken_port)):
+        try:
+            refused = up(data, "--single", "--port", "0")
+        finally:
+            exchange("down", "--data", str(data))
+
+    assert refused.returncode == 1
+    output = refused.stdout + refused.stderr
+    assert (
+        f"shard s2 did not start; to move a shard, change its port in {data / SHARDS_FILE}"
+        in output
+    )

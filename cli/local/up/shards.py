@@ -19,6 +19,7 @@ from cli.local.own_clients import own_client
 from cli.local.shard_files import (
     RESTORED_FILE,
     SHARDS_DIR,
+    SHARDS_FILE,
     LocalShard,
     command_of,
     lay_out_shards,
@@ -226,7 +227,14 @@ class LocalShardedVenue:
                 f"the cause in {', '.join(logs)}; if a port is taken, restore again with --port 0"
             )
         if not serving:
-            raise _StartRefused(f"shard {', '.join(stopped)} did not start")
+            raise self._failed_start(stopped)
+
+    def _failed_start(self, names: list[str]) -> _StartRefused:
+        text = f"shard {', '.join(names)} did not start"
+        if read_layout(self._data).single:
+            # The shard's own message suggests --port, which only lays out a new venue.
+            text += f"; to move a shard, change its port in {self._data / SHARDS_FILE}, not --port"
+        return _StartRefused(text)
 
     async def _join_shards(
         self, client: AsyncClient, serving: _EndpointsByShard, stopped: list[str]
@@ -235,7 +243,7 @@ class LocalShardedVenue:
         directory = {shard.name: ",".join(shard.endpoints) for shard in await client.shards()}
         never_joined = [name for name in stopped if name not in directory]
         if never_joined:
-            raise _StartRefused(f"shard {', '.join(never_joined)} did not start")
+            raise self._failed_start(never_joined)
         if self._home in serving:
             share_secrets_key([process.shard for process in self._processes])
             for name, endpoints in serving.items():
