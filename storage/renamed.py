@@ -595,6 +595,7 @@ RENAMED: dict[str, str] = {
         "Trial:DryRunOrder"
     ),
     "exchange.services.web.binance.wallet": "Coin:DepositAddressQuery History:PaymentHistoryQuery",
+    "exchange.services.web.gateway": "Gateway:WebGateway",
     "exchange.services.web.market.monitor": "Monitor:ClusterMonitor",
     "exchange.services.web.market.rules": "Rules:RulesVersions",
     "exchange.services.web.proxies": "Proxies:TrustedProxies",

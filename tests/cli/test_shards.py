@@ -200,6 +200,5 @@ def test_a_shard_whose_port_is_taken_names_the_file_that_moves_it(tmp_path):
     assert refused.returncode == 1
     output = refused.stdout + refused.stderr
     assert (
-        f"shard s2 did not start; to move a shard, change its port in {data / SHARDS_FILE}"
-        in output
+        f"shard s2 did not start; if its port is taken, change it in {data / SHARDS_FILE}" in output
     )

@@ -233,7 +233,8 @@ class LocalShardedVenue:
         text = f"shard {', '.join(names)} did not start"
         if read_layout(self._data).single:
             # The shard's own message suggests --port, which only lays out a new venue.
-            text += f"; to move a shard, change its port in {self._data / SHARDS_FILE}, not --port"
+            layout_file = self._data / SHARDS_FILE
+            text += f"; if its port is taken, change it in {layout_file}, not with --port"
         return _StartRefused(text)
 
     async def _join_shards(
@@ -319,12 +320,13 @@ async def _wait_until_caught_up(client: AsyncClient, shard_names: list[str]) -> 
     from exchange.model.store.namespaces import STALE
     from exchange.model.store.shards import STALE_KEY
 
-    with suppress(TimeoutError, ClientError):
+    with suppress(TimeoutError):
         async with asyncio.timeout(_CATCH_UP_S):
             for name in shard_names:
-                shard = await client.shard(name)
-                while await shard.get_record(STALE, STALE_KEY):  # noqa: ASYNC110 - a remote state
-                    await asyncio.sleep(WATCH_S)
+                with suppress(ClientError):
+                    shard = await client.shard(name)
+                    while await shard.get_record(STALE, STALE_KEY):  # noqa: ASYNC110 - remote state
+                        await asyncio.sleep(WATCH_S)
 
 
 async def _run_traders_apart(options: SetupOptions, nodes: ReadyNodes) -> None:

@@ -28,7 +28,7 @@ from exchange.services.web.rate_limit import RateLimit
 from exchange.services.web.streaming.hub import WebSocketHub
 
 
-class Gateway:
+class WebGateway:
     """The state of the running web service that all its requests share.
 
     Attributes:
@@ -78,7 +78,7 @@ class Gateway:
         return await self.sign_in(token.strip(), self.proxies.client_of(request))
 
 
-GATEWAY = web.AppKey("gateway", Gateway)
+GATEWAY = web.AppKey("gateway", WebGateway)
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +91,7 @@ class Call:
         chosen_account: the account to trade if the key has several; "" = its member's first.
     """
 
-    gateway: Gateway
+    gateway: WebGateway
     principal: Principal
     address: str
     chosen_account: str = field(default="", kw_only=True)

@@ -16,14 +16,14 @@ from exchange.services.web.binance.movements import (
 )
 from exchange.services.web.binance.pairs import PairsByStyle
 from exchange.services.web.config import Config
-from exchange.services.web.gateway import Gateway
+from exchange.services.web.gateway import WebGateway
 from exchange.services.web.rate_limit import RateLimit
 
 COUNTDOWNS_PER_S = 10
 """Of one account, since each is written to the log."""
 
 
-class DialectGateway(Gateway):
+class DialectGateway(WebGateway):
     """The state of the running web service, extended for the Binance dialect's endpoints.
 
     Attributes:

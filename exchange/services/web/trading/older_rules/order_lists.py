@@ -21,7 +21,7 @@ from exchange.errors import ClientFault
 from exchange.feeds.refdata.records import Record
 from exchange.model.store.namespaces import ORDER_LISTS as NAMESPACE
 from exchange.services.runtime import Principal, Shard
-from exchange.services.web.gateway import Call, Gateway
+from exchange.services.web.gateway import Call, WebGateway
 from exchange.services.web.market.order_entry import Reports
 from exchange.services.web.market.units import Market
 from exchange.services.web.problems import RETRIED, Problem, problem_of
@@ -151,7 +151,7 @@ async def _withdraw(call: Call, market: Market, placed: list[Outcome], problem: 
     return PartlyFailed(detail, outcomes)
 
 
-async def finish_abandoned(gateway: Gateway) -> None:
+async def finish_abandoned(gateway: WebGateway) -> None:
     """Finish the lists whose process died or got no answer, until canceled."""
     ctx = gateway.ctx
     seen: dict[tuple[Shard, str, Record], float] = {}
@@ -173,7 +173,7 @@ async def finish_abandoned(gateway: Gateway) -> None:
                 ctx.log.warning("order list %s is not finished yet: %s", plan[1], error)
 
 
-async def _take_over(gateway: Gateway, shard: Shard, key: str, record: Record) -> None:
+async def _take_over(gateway: WebGateway, shard: Shard, key: str, record: Record) -> None:
     """The request was authenticated when it came, so its key is not needed again."""
     if not (plan := shard.directory.records.decoded(NAMESPACE, key, PendingList)):
         return
