@@ -33,7 +33,7 @@ LIBRARIES: dict[str, str] = {
     "click": r"cli(\.\w+)*",
     "cryptography": r"storage\.encryption\.\w+|"
     r"exchange\.services\..*|cli\.security\.(pki|revocation_list)"
-    r"|exchange\.rpc\.access\.(public_keys|revocation_lists|sealed_secrets)",
+    r"|exchange\.rpc\.access\.(public_keys|tls\.revocation_lists|sealed_secrets)",
     "rich": r"cli(\.\w+)*",
     "exchange_calendars": r"exchange\.schedule\.sessions",
 }

@@ -24,5 +24,7 @@ def has_trading_edition(state: State, values: tuple[bytes, ...]) -> bool:
 
     It selects trading rules of rules version 12, and is false before that version.
     """
-    record = state.records.get((POLICIES, EDITION)) or state.records.get((SETTINGS, SIM_EDITION))
+    venue_key = (POLICIES, EDITION)
+    simulation_key = (SETTINGS, SIM_EDITION)
+    record = state.records.get(venue_key) or state.records.get(simulation_key)
     return record is not None and state.rules_version >= RULES_12 and record.value in values

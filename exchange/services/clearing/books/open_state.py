@@ -168,11 +168,7 @@ class ClearingBooks:
         self.flows = TrackedTable(db, "flow", tuple[int, str, bool], int)
         self.reporting_currencies = TrackedTable(db, "reporting_currency", int, str)
         self.holds = TrackedTable(db, "hold", tuple[int, str], tuple[int, int])
-        self.in_perpetuals = StoredBalances(db, "in_perpetuals", self._index)
-        self.perpetual_costs = TrackedTable(db, "perpetual_cost", tuple[int, int], int)
-        self.position_sides = TrackedTable(
-            db, "position_side", tuple[int, int, int], tuple[int, int]
-        )
+        self._open_perpetual_tables(db)
         self.expiries = TrackedTable(db, "expiry", int, int)
         self.final_prices = TrackedTable(db, "final_price", int, int)
         self.fixings = TrackedTable(db, "fixing", int, tuple[int, int])
@@ -211,6 +207,13 @@ class ClearingBooks:
         self._sum_obligations()
         self._load_shards(db)
         self._load_futures(db)
+
+    def _open_perpetual_tables(self, db: sa.Connection) -> None:
+        self.in_perpetuals = StoredBalances(db, "in_perpetuals", self._index)
+        self.perpetual_costs = TrackedTable(db, "perpetual_cost", tuple[int, int], int)
+        self.position_sides = TrackedTable(
+            db, "position_side", tuple[int, int, int], tuple[int, int]
+        )
 
     def _load_futures(self, db: sa.Connection) -> None:
         self.future_costs = TrackedTable(db, "future_cost", tuple[int, int], int)

@@ -32,7 +32,7 @@ def check(source: str, tmp_path: Path) -> None:
         "-Wall",
         "-Werror",
         f"-I{SOURCES}",
-        f"-I{SOURCES.parents[2]}/include",
+        f"-I{SOURCES.parents[2]}/native/include",
     )
     subprocess.run(["g++", *flags, Path(__file__).with_name(source), "-o", program], check=True)
     done = subprocess.run([program], capture_output=True, text=True, check=False)

@@ -594,8 +594,15 @@ def _native_writer(exec_type: int, flags: int, is_fix44: bool) -> Writer | None:
             tail.append(TemplateField("880={}|", TemplateFieldKind.NUMBER, "trade_id"))
     else:
         return None
+    return writer(
+        [*head, *_order_template(flags), *tail], _FIELD_NUMBERS, _NOT_WRITTEN, PlainReport
+    )
+
+
+def _order_template(flags: int) -> list[TemplateField]:
+    """The template fields that describe the order, which every kind of report has."""
     short_sale = code_of(SHORT_SALES, flags)
-    order = [
+    return [
         TemplateField("37={}|", TemplateFieldKind.NUMBER, "order_id"),
         TemplateField("11={}|", TemplateFieldKind.TEXT, "cl_ord_id"),
         TemplateField("39={}|", TemplateFieldKind.CODE, "ord_status", None, ORD_STATUS),
@@ -617,4 +624,3 @@ def _native_writer(exec_type: int, flags: int, is_fix44: bool) -> Writer | None:
             _instruction_fields(ExecutionReport(flags=flags), _NO_TERMS, PriceScale(), 0)
         ),
     ]
-    return writer([*head, *order, *tail], _FIELD_NUMBERS, _NOT_WRITTEN, PlainReport)
