@@ -175,8 +175,10 @@ message SetMottoResponse { string text = 1; }
 """
 USE_NEW_RPC = """\
 import asyncio, pathlib
+from types import SimpleNamespace
 from exchange.api.v1.latency_service_pb2 import SetMottoResponse
 from exchange.client import Client
+from exchange.feeds.refdata.records import Records
 from exchange.node_api.servicers.cluster.latency_servicer import LatencyServicer
 from exchange.services.web.app import application
 from tests.service_rig import refusal
@@ -195,7 +197,8 @@ async def main():
         await rig.admin.require_approval(["mottos"])
         print(await refusal(rig.admin.set_motto("held")))
     print(Client.set_motto.__doc__)
-    routes = application(None).router.routes()
+    gateway = SimpleNamespace(ctx=SimpleNamespace(records=Records()))
+    routes = application(gateway).router.routes()
     print(*(one.method for one in routes if "motto" in str(one.resource)))
 
 asyncio.run(main())
