@@ -24,8 +24,8 @@ EDITS = [
     ),
     (
         TABLE,
-        ")\n# fmt: on\nLOW_FLAGS",
-        'Flag(OrderFlag.TRIAL, "trial", "trial", "Try.", "Z", 12),\n',
+        ")\nLOW_FLAGS",
+        'FlagDeclaration(OrderFlag.TRIAL, "trial", "trial", "Try.", "Z", 12),\n',
     ),
     ("exchange/model/enums.py", "    TRIGGER_ON_INDEX =", "    TRIAL = 1 << 30\n"),
 ]

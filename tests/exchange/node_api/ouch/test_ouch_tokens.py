@@ -11,7 +11,7 @@ pytestmark = pytest.mark.slow
 
 
 async def test_a_used_token_gets_no_answer_and_a_replaced_one_no_effect(start):
-    v = await start(cancel_on_disconnect=False)
+    v = await start(edition="0.4", cancel_on_disconnect=False)  # where a halt rejects orders
     alice = await v.ouch("alice")
     assert (await alice.ask(enter("a", tif=600))).kind == "A"
     await v.admin.halt("news", symbol="ABC")
