@@ -105,12 +105,16 @@ def _stores(root: Path, given: Path | None) -> tuple[Path, ServiceStores]:
 
 
 def _services(root: Path, given: Path | None) -> Iterator[NamedContent]:
-    config, (tables, _, directory) = _stores(root, given)
-    external = set()
-    for service, table in tables.items():
-        if isinstance(table, dict) and table.get("database"):
+    config, stores = _stores(root, given)
+    tables, directory = stores.tables, stores.data_dir
+    external, shared_url = set(), tables.get("database")
+    is_shared_dumped = False
+    for service in dict.fromkeys([*tables, *service_names()]):
+        if url := stores.database(service):
             external.add(f"{SERVICES}/{service}/store.sqlite")
-            url = str(table["database"])
+            if url == shared_url and is_shared_dumped:
+                continue
+            is_shared_dumped |= url == shared_url
             yield from read_database(
                 service, direct_url(service, url, tables) if is_postgres(url) else url
             )

@@ -154,7 +154,7 @@ class VenueRestore(NamedTuple):
         """The chart always passes --keep-databases, so that is no consent to start without one."""
         dumped = {part.name for part in self.backup.manifest.stores if part.kind == DUMP}
         for part in (one for one in parts if one.kind == DATABASE and one.name not in dumped):
-            if postgres.is_empty(url := stores.setting(part.service, "database")):
+            if postgres.is_empty(url := stores.database(part.service)):
                 raise BackupError(
                     f"the backup lacks database {part.name}, and {postgres.address(url)} is empty. "
                     "Restore it by other means or use a complete backup. To go on without its "
@@ -164,7 +164,8 @@ class VenueRestore(NamedTuple):
     def _drill_databases(self, shards: Mapping[str, dict[str, Any]]) -> bytes:
         """The databases' lines in the drill's mark. Raises BackupError if one is the original's."""
         parts = [part for shard in shards for part in self._parts(shard, DATABASE)]
-        used = {postgres.address(shards[one.shard][one.service]["database"]) for one in parts}
+        stores = {shard: ServiceStores(tables, Path(), Path()) for shard, tables in shards.items()}
+        used = {postgres.address(stores[x.shard].database(x.service)) for x in parts}
         for name in sorted(used & {part.name for part in parts}):
             raise BackupError(f"a drill needs an empty database of its own: --database {name}=URL")
         return "\n".join(sorted(used)).encode()
@@ -209,10 +210,16 @@ class VenueRestore(NamedTuple):
             if isinstance(table, dict) and (place := str(table.get(key, ""))):
                 if place.lower().startswith("s3://"):
                     self._note_shared(f"{service}.{key}", f": {place}")
+                elif key == "database" and "database" in tables and not postgres.is_postgres(place):
+                    table[key] = ""
                 elif not postgres.is_postgres(place) or key != "database":
                     del table[key]
-        for part in self._parts(shard, DATABASE):
-            tables.setdefault(part.service, {}).setdefault("database", f"postgresql://{part.name}")
+        stores, on_postgres = ServiceStores(tables, Path(), Path()), self._parts(shard, DATABASE)
+        for part in on_postgres:
+            if not stores.database(part.service):
+                tables.setdefault(part.service, {})["database"] = f"postgresql://{part.name}"
+        if all("database" in tables.get(part.service, ()) for part in on_postgres):
+            tables.pop("database", None)  # nothing in the backup came from the shared one
         files = {part.name for part in self._parts(shard, KEY_FILE)}
         for name, table, key in settings_of(tables):
             if name in files:
@@ -240,7 +247,7 @@ class VenueRestore(NamedTuple):
         parts = [part for part in self._parts(shard, FILE, DATABASE) if part.service == FIX]
         kept = {part.name for part in parts if part.kind == DATABASE} - {x.name for _, x in loads}
         is_missing = FIX in self.backup.manifest.missing and shard == next(iter(self.cut))
-        starts_empty = is_missing and not postgres.is_postgres(stores.setting(FIX, "database"))
+        starts_empty = is_missing and not postgres.is_postgres(stores.database(FIX))
         if (parts or starts_empty) and not kept:
             _write_private(stores.data_dir / FIX / RESTORED_FILE, [])
             self.notes.append("FIX clients must log on with ResetSeqNumFlag=Y")
@@ -255,7 +262,7 @@ class VenueRestore(NamedTuple):
             for part in self._parts(shard, DATABASE):
                 if names and part.service not in names:
                     continue
-                url = stores.setting(part.service, "database")
+                url = stores.database(part.service)
                 if not postgres.is_postgres(url):
                     raise BackupError(f"{part.service} was on PostgreSQL; set its `database`")
                 if part.name not in dumps:
@@ -300,7 +307,7 @@ def _redirect(shards: Iterable[dict[str, Any]], databases: Sequence[str]) -> Non
     tables = [
         table
         for tables in shards
-        for table in tables.values()
+        for table in (tables, *tables.values())
         if isinstance(table, dict) and postgres.is_postgres(table.get("database", ""))
     ]
     known, wanted = {postgres.address(table["database"]) for table in tables}, {}

@@ -14,6 +14,7 @@ from exchange.config.cold_config import SERVICES as COLD_SERVICES
 from exchange.files import postgres
 from exchange.files.live_copy import StoreError, read_tree, unreadable_files
 from exchange.services.backup.poolers import dump_directly
+from exchange.services.runtime.definition import load_service, service_names
 
 FILE, DUMP, DATABASE, LEFT_OUT = "file", "dump", "database", "left out"
 
@@ -56,6 +57,16 @@ class ServiceStores(NamedTuple):
         table = self.tables.get(service)
         return str(table.get(key) or "") if isinstance(table, Mapping) else ""
 
+    def database(self, service: str) -> str:
+        """The URL of a service's database, its own or the shared one; "" for the default store."""
+        table = self.tables.get(service)
+        if isinstance(table, Mapping) and "database" in table:
+            return self.setting(service, "database")
+        shared_url = str(self.tables.get("database") or "")
+        if shared_url and service in service_names() and load_service(service).has_database:
+            return shared_url
+        return ""
+
     def elsewhere(self, service: str) -> dict[str, Path]:
         """The files and folders that are configured away from their default path."""
         found = {
@@ -63,7 +74,7 @@ class ServiceStores(NamedTuple):
             for (name, key), default in PLACES.items()
             if name == service and (place := self.setting(name, key)) and "://" not in place
         }
-        if (url := self.setting(service, "database")).startswith("sqlite"):
+        if (url := self.database(service)).startswith("sqlite"):
             found[SQLITE_FILE] = Path(url.partition("://")[2][1:].partition("?")[0])
         return found
 
@@ -77,7 +88,7 @@ class ServiceStores(NamedTuple):
     def read(self, services: Iterable[str], dumped: set[str]) -> Iterator[BackupItem]:
         """The state of some services. `dumped` has the databases to skip, and is added to."""
         for service in services:
-            url, places = self.setting(service, "database"), self.elsewhere(service)
+            url, places = self.database(service), self.elsewhere(service)
             if postgres.is_postgres(url):
                 yield BackupItem(DATABASE, service, name := postgres.address(url))
                 if name not in dumped:

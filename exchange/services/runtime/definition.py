@@ -62,6 +62,11 @@ class Service:
     keeps_originals: bool = False
     store_moves: bool = False
 
+    @property
+    def has_database(self) -> bool:
+        """Whether its table has a `database` setting, which the top-level one is the default of."""
+        return "database" in self.config.__struct_fields__
+
     def missing(self) -> str:
         """How to install what it lacks; "" if nothing."""
         absent = [name for name in self.needs if importlib.util.find_spec(name) is None]

@@ -57,11 +57,11 @@ def isolate(table: Mapping[str, Any], data_dir: Path) -> tuple[dict[str, Any], s
         for key in keys.split():
             (kept.get(name, {}) if name else kept).pop(key, None)
     kept.setdefault("identity", {})["webhooks"] = False
-    for name, settings in kept.items():
+    for prefix, settings in [("", kept), *((f"{name}.", part) for name, part in kept.items())]:
         url = settings.get("database", "") if isinstance(settings, dict) else ""
         if url and not (postgres.is_postgres(url) and postgres.address(url) in own):
             raise OperatorFault(
-                f"{name}.database is not one of this drill's ({', '.join(own) or 'it has none'}); "
+                f"{prefix}database is not one of this drill's ({', '.join(own) or 'it has none'}); "
                 "use the services.toml that the restore wrote"
             )
     signs_in_token = kept.get("audit", {}).get("pkcs11")

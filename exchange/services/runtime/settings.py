@@ -14,7 +14,7 @@ from exchange.config.cold_config import ColdConfig
 from exchange.config.node_config import TlsConfig
 from exchange.config.tracing_config import TracingConfig, check_tracing
 from exchange.errors import OperatorFault
-from exchange.files import documents
+from exchange.files import documents, postgres
 from exchange.services.runtime.definition import Service, load_service, service_names
 from exchange.services.runtime.drill import is_drill, isolate
 from exchange.services.runtime.ipc.copies import SharedListener
@@ -73,6 +73,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         tls: for the services' listeners, from the nodes' authority. Required beyond loopback.
         public_tls: replaces that certificate for web, FIX and ITCH.
         cold_storage: moves old audit, order and clearing data to S3.
+        database: a PostgreSQL URL for every service whose table does not set its own `database`.
     """
 
     endpoints: str | tuple[str, ...] = "127.0.0.1:7001"
@@ -92,6 +93,7 @@ class Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     free_ports: bool = False
     public_tls: PublicTls = PublicTls()
     cold_storage: ColdConfig = ColdConfig()
+    database: str = ""
 
 
 class ProcessPlacement(NamedTuple):
@@ -172,6 +174,14 @@ def _checked(
         files = msgspec.structs.asdict(part).items()
         placed[key] = type(part)(**{name: str(base / path) for name, path in files if path})
     explicit = frozenset(f"{name}.{key}" for name in known for key in table.get(name, ()))
+    if settings.database and not postgres.is_postgres(settings.database):
+        raise OperatorFault(
+            f"{source}: database must be postgresql://USER@HOST/NAME; leave it out for SQLite"
+        )
+    for name, service in known.items():
+        if settings.database and service.has_database and f"{name}.database" not in explicit:
+            config = getattr(settings, name)
+            placed[name] = msgspec.structs.replace(config, database=settings.database)
     return ProcessPlan(
         services, msgspec.structs.replace(settings, **placed), base, explicit=explicit
     )

@@ -20,8 +20,10 @@ from exchange.errors import NotServing, OperatorFault
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import Trade
 from exchange.node_api.servicers.runtime import event_servicer, runtime_servicer
+from exchange.services.backup.stores import ServiceStores
 from exchange.services.runtime import Position, Principal, Service
 from exchange.services.runtime.cluster.lease import REFUSED_S, Lease
+from exchange.services.runtime.definition import load_service
 from exchange.services.runtime.settings import make_plan
 from exchange.services.runtime.state.store import Store
 from tests.service_rig import refusal, venue
@@ -250,6 +252,22 @@ async def test_a_neighbours_slow_start_neither_alarms_nor_makes_a_standby(tmp_pa
 
     async with venue(tmp_path, demo=False, s=Service(actor)) as v:
         assert (v.context("s").state, v.context("s").alarms) == ("running", {})
+
+
+def test_the_top_level_database_is_the_default_of_each_service_that_has_one(tmp_path):
+    shared, own = "postgresql://db/shared", "postgresql://db/own"
+    table = {"database": shared, "fix": {"database": own}, "orders": {"database": ""}}
+    expected = {"fix": own, "orders": "", "identity": shared, "audit": shared}
+    services = {name: load_service(name) for name in (*expected, "web")}
+    settings = make_plan(services, table, tmp_path).settings
+    assert {name: getattr(settings, name).database for name in expected} == expected
+    stores = ServiceStores(table, tmp_path, tmp_path)
+    assert {name: stores.database(name) for name in services} == expected | {"web": ""}
+    with pytest.raises(OperatorFault, match="database must be postgresql://"):
+        make_plan({}, {"database": "sqlite:///all.sqlite"}, tmp_path)
+    (tmp_path / "DRILL").write_text("drill-1\ndb:5432/own")
+    with pytest.raises(OperatorFault, match=r"^database is not one of this drill's"):
+        make_plan(services, table | {"data_dir": str(tmp_path)}, tmp_path)
 
 
 def test_a_mistyped_setting_is_named(tmp_path):
