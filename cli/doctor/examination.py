@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Mapping
 
-from cli.doctor import market_checks, process_checks
+from cli.doctor import market_checks, placement_checks, process_checks
 from cli.doctor.process_checks import ProcessReports
 from cli.doctor.reachability_checks import reachability
 from cli.framework.connection import ConnectionSettings
@@ -27,6 +27,7 @@ PROCESS_CHECKS = (
     process_checks.scrubs,
     process_checks.backups,
     process_checks.service_settings,
+    placement_checks.placement,
 )
 MARKET_CHECKS = (
     market_checks.edition,

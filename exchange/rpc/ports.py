@@ -65,6 +65,10 @@ class NodeStatus(NamedTuple):
     order_path_reason: str = ""
     disk_days_left: float = math.inf
     backup_s: int = 0
+    host: str = ""
+    serves_metrics: bool = False
+    lacks_native_engine: bool = False
+    backup_places: tuple[tuple[str, int], ...] = ()
 
 
 class EventRange(NamedTuple):

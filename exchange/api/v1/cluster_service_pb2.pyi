@@ -62,7 +62,7 @@ class Register(_message.Message):
     def __init__(self, version: _Optional[int] = ..., epoch: _Optional[int] = ..., generation: _Optional[int] = ..., primary: _Optional[str] = ..., in_sync: _Optional[_Mapping[str, int]] = ..., fenced: _Optional[_Mapping[str, str]] = ..., on_single_copy: _Optional[_Union[OnSingleCopy, str]] = ..., healthy: _Optional[bool] = ..., voters: _Optional[int] = ..., leader: _Optional[str] = ...) -> None: ...
 
 class NodeStatus(_message.Message):
-    __slots__ = ("name", "role", "endpoint", "pid", "healthy", "epoch", "durable_seq", "applied_seq", "digest", "lag_ms", "start_time", "trading_day", "open_orders", "pending_commands", "subscribers", "disk_free_bytes", "alarms", "version", "engine", "codec", "durability", "kind", "in_sync", "committed_seq", "lag_entries", "lag_bytes", "memory_bytes", "generation", "may_serve", "connected", "queued_bytes", "rules_version", "newest_rules_version", "memory_needed_bytes", "memory_limit_bytes", "clock_error_ns", "tls", "encrypted", "overrides", "order_path", "order_path_reason", "disk_days_left", "backup_time", "scrub_time", "resume_time")
+    __slots__ = ("name", "role", "endpoint", "pid", "healthy", "epoch", "durable_seq", "applied_seq", "digest", "lag_ms", "start_time", "trading_day", "open_orders", "pending_commands", "subscribers", "disk_free_bytes", "alarms", "version", "engine", "codec", "durability", "kind", "in_sync", "committed_seq", "lag_entries", "lag_bytes", "memory_bytes", "generation", "may_serve", "connected", "queued_bytes", "rules_version", "newest_rules_version", "memory_needed_bytes", "memory_limit_bytes", "clock_error_ns", "tls", "encrypted", "overrides", "order_path", "order_path_reason", "disk_days_left", "backup_time", "scrub_time", "resume_time", "host", "serves_metrics", "lacks_native_engine", "backup_places")
     class OverridesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -70,6 +70,13 @@ class NodeStatus(_message.Message):
         key: str
         value: str
         def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    class BackupPlacesEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: _timestamp_pb2.Timestamp
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
     NAME_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     ENDPOINT_FIELD_NUMBER: _ClassVar[int]
@@ -115,6 +122,10 @@ class NodeStatus(_message.Message):
     BACKUP_TIME_FIELD_NUMBER: _ClassVar[int]
     SCRUB_TIME_FIELD_NUMBER: _ClassVar[int]
     RESUME_TIME_FIELD_NUMBER: _ClassVar[int]
+    HOST_FIELD_NUMBER: _ClassVar[int]
+    SERVES_METRICS_FIELD_NUMBER: _ClassVar[int]
+    LACKS_NATIVE_ENGINE_FIELD_NUMBER: _ClassVar[int]
+    BACKUP_PLACES_FIELD_NUMBER: _ClassVar[int]
     name: str
     role: str
     endpoint: str
@@ -160,7 +171,11 @@ class NodeStatus(_message.Message):
     backup_time: _timestamp_pb2.Timestamp
     scrub_time: _timestamp_pb2.Timestamp
     resume_time: _timestamp_pb2.Timestamp
-    def __init__(self, name: _Optional[str] = ..., role: _Optional[str] = ..., endpoint: _Optional[str] = ..., pid: _Optional[int] = ..., healthy: _Optional[bool] = ..., epoch: _Optional[int] = ..., durable_seq: _Optional[int] = ..., applied_seq: _Optional[int] = ..., digest: _Optional[str] = ..., lag_ms: _Optional[float] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., trading_day: _Optional[int] = ..., open_orders: _Optional[int] = ..., pending_commands: _Optional[int] = ..., subscribers: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., alarms: _Optional[_Iterable[str]] = ..., version: _Optional[str] = ..., engine: _Optional[str] = ..., codec: _Optional[str] = ..., durability: _Optional[str] = ..., kind: _Optional[str] = ..., in_sync: _Optional[bool] = ..., committed_seq: _Optional[int] = ..., lag_entries: _Optional[int] = ..., lag_bytes: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., generation: _Optional[int] = ..., may_serve: _Optional[bool] = ..., connected: _Optional[bool] = ..., queued_bytes: _Optional[int] = ..., rules_version: _Optional[int] = ..., newest_rules_version: _Optional[int] = ..., memory_needed_bytes: _Optional[int] = ..., memory_limit_bytes: _Optional[int] = ..., clock_error_ns: _Optional[int] = ..., tls: _Optional[bool] = ..., encrypted: _Optional[bool] = ..., overrides: _Optional[_Mapping[str, str]] = ..., order_path: _Optional[str] = ..., order_path_reason: _Optional[str] = ..., disk_days_left: _Optional[float] = ..., backup_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., scrub_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., resume_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    host: str
+    serves_metrics: bool
+    lacks_native_engine: bool
+    backup_places: _containers.MessageMap[str, _timestamp_pb2.Timestamp]
+    def __init__(self, name: _Optional[str] = ..., role: _Optional[str] = ..., endpoint: _Optional[str] = ..., pid: _Optional[int] = ..., healthy: _Optional[bool] = ..., epoch: _Optional[int] = ..., durable_seq: _Optional[int] = ..., applied_seq: _Optional[int] = ..., digest: _Optional[str] = ..., lag_ms: _Optional[float] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., trading_day: _Optional[int] = ..., open_orders: _Optional[int] = ..., pending_commands: _Optional[int] = ..., subscribers: _Optional[int] = ..., disk_free_bytes: _Optional[int] = ..., alarms: _Optional[_Iterable[str]] = ..., version: _Optional[str] = ..., engine: _Optional[str] = ..., codec: _Optional[str] = ..., durability: _Optional[str] = ..., kind: _Optional[str] = ..., in_sync: _Optional[bool] = ..., committed_seq: _Optional[int] = ..., lag_entries: _Optional[int] = ..., lag_bytes: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., generation: _Optional[int] = ..., may_serve: _Optional[bool] = ..., connected: _Optional[bool] = ..., queued_bytes: _Optional[int] = ..., rules_version: _Optional[int] = ..., newest_rules_version: _Optional[int] = ..., memory_needed_bytes: _Optional[int] = ..., memory_limit_bytes: _Optional[int] = ..., clock_error_ns: _Optional[int] = ..., tls: _Optional[bool] = ..., encrypted: _Optional[bool] = ..., overrides: _Optional[_Mapping[str, str]] = ..., order_path: _Optional[str] = ..., order_path_reason: _Optional[str] = ..., disk_days_left: _Optional[float] = ..., backup_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., scrub_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., resume_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., host: _Optional[str] = ..., serves_metrics: _Optional[bool] = ..., lacks_native_engine: _Optional[bool] = ..., backup_places: _Optional[_Mapping[str, _timestamp_pb2.Timestamp]] = ...) -> None: ...
 
 class GetStatusRequest(_message.Message):
     __slots__ = ()

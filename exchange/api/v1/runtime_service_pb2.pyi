@@ -223,7 +223,7 @@ class TokenHash(_message.Message):
     def __init__(self, name: _Optional[str] = ..., role: _Optional[str] = ..., sha256: _Optional[str] = ...) -> None: ...
 
 class ServiceStatus(_message.Message):
-    __slots__ = ("name", "instance", "state", "healthy", "endpoints", "seq", "lag_events", "alarms", "pid", "version", "restarts", "notices", "overrides", "findings")
+    __slots__ = ("name", "instance", "state", "healthy", "endpoints", "seq", "lag_events", "alarms", "pid", "version", "restarts", "notices", "overrides", "findings", "host", "serves_metrics", "data_places")
     class EndpointsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -252,6 +252,9 @@ class ServiceStatus(_message.Message):
     NOTICES_FIELD_NUMBER: _ClassVar[int]
     OVERRIDES_FIELD_NUMBER: _ClassVar[int]
     FINDINGS_FIELD_NUMBER: _ClassVar[int]
+    HOST_FIELD_NUMBER: _ClassVar[int]
+    SERVES_METRICS_FIELD_NUMBER: _ClassVar[int]
+    DATA_PLACES_FIELD_NUMBER: _ClassVar[int]
     name: str
     instance: str
     state: str
@@ -266,7 +269,26 @@ class ServiceStatus(_message.Message):
     notices: _containers.RepeatedScalarFieldContainer[str]
     overrides: _containers.ScalarMap[str, str]
     findings: _containers.RepeatedCompositeFieldContainer[Finding]
-    def __init__(self, name: _Optional[str] = ..., instance: _Optional[str] = ..., state: _Optional[str] = ..., healthy: _Optional[bool] = ..., endpoints: _Optional[_Mapping[str, str]] = ..., seq: _Optional[int] = ..., lag_events: _Optional[int] = ..., alarms: _Optional[_Iterable[str]] = ..., pid: _Optional[int] = ..., version: _Optional[str] = ..., restarts: _Optional[int] = ..., notices: _Optional[_Iterable[str]] = ..., overrides: _Optional[_Mapping[str, str]] = ..., findings: _Optional[_Iterable[_Union[Finding, _Mapping]]] = ...) -> None: ...
+    host: str
+    serves_metrics: bool
+    data_places: _containers.RepeatedCompositeFieldContainer[DataPlace]
+    def __init__(self, name: _Optional[str] = ..., instance: _Optional[str] = ..., state: _Optional[str] = ..., healthy: _Optional[bool] = ..., endpoints: _Optional[_Mapping[str, str]] = ..., seq: _Optional[int] = ..., lag_events: _Optional[int] = ..., alarms: _Optional[_Iterable[str]] = ..., pid: _Optional[int] = ..., version: _Optional[str] = ..., restarts: _Optional[int] = ..., notices: _Optional[_Iterable[str]] = ..., overrides: _Optional[_Mapping[str, str]] = ..., findings: _Optional[_Iterable[_Union[Finding, _Mapping]]] = ..., host: _Optional[str] = ..., serves_metrics: _Optional[bool] = ..., data_places: _Optional[_Iterable[_Union[DataPlace, _Mapping]]] = ...) -> None: ...
+
+class DataPlace(_message.Message):
+    __slots__ = ("kind", "address", "host", "original", "synchronous_standbys", "other_standbys")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    HOST_FIELD_NUMBER: _ClassVar[int]
+    ORIGINAL_FIELD_NUMBER: _ClassVar[int]
+    SYNCHRONOUS_STANDBYS_FIELD_NUMBER: _ClassVar[int]
+    OTHER_STANDBYS_FIELD_NUMBER: _ClassVar[int]
+    kind: str
+    address: str
+    host: str
+    original: bool
+    synchronous_standbys: _containers.RepeatedScalarFieldContainer[str]
+    other_standbys: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, kind: _Optional[str] = ..., address: _Optional[str] = ..., host: _Optional[str] = ..., original: _Optional[bool] = ..., synchronous_standbys: _Optional[_Iterable[str]] = ..., other_standbys: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Finding(_message.Message):
     __slots__ = ("check", "serious", "problem", "fix")

@@ -216,7 +216,8 @@ ORDER_LISTS = _add("web.order_list", "web", SKIPPED)
 SETTINGS = _add("venue.settings", "exctl", REFUSED)
 """If `binance_strict` is unreadable, the Binance dialect refuses every spot call."""
 BACKUPS = _add("venue.backup", "exctl", SKIPPED)
-"""Under `complete`: when the last complete backup began, in Unix seconds."""
+"""Under `complete`: when the last complete backup began, in Unix seconds. Under `at/PLACE`: the
+same for the host or `s3://BUCKET` that has it."""
 LISTINGS = _add("venue.listing", "exctl", REFUSED)
 FUNDING = _add("venue.funding", "exctl", REFUSED)
 """Opening balances under `MEMBER/ACCOUNT/deposits/ASSET` or `MEMBER/ACCOUNT/positions/SYMBOL`: the

@@ -16,6 +16,7 @@ from exchange.config.cluster_config import REGISTER_FILE
 from exchange.config.node_config import NodeConfig, check_config
 from exchange.errors import OperatorFault
 from exchange.files.disk_forecast import DiskForecast
+from exchange.files.hosts import this_host
 from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.node.cluster.arbiter_core import ArbiterCore
 from exchange.node.cluster.clock_watch import ClockWatch
@@ -205,5 +206,7 @@ class ArbiterNode:
             kind="arbiter",
             generation=value.generation,
             memory_bytes=resident_bytes(),
+            host=this_host(),
+            serves_metrics=bool(self.config.metrics_listen),
         )
         return [own]

@@ -24,12 +24,14 @@ from exchange import __version__
 from exchange.cancellation import cancel_until_done
 from exchange.config.address import join_address
 from exchange.config.node_config import BACKDATE_VARIABLE, NodeConfig, RetentionConfig
+from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.capture import SnapshotBytes
-from exchange.engine.port import Engine, digest_of
+from exchange.engine.port import NATIVE, Engine, digest_of
 from exchange.errors import InvariantViolation, NotServing
 from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.refdata.records import alarm_text
 from exchange.files.disk_forecast import DiskForecast
+from exchange.files.hosts import this_host
 from exchange.model.layout import CodecError
 from exchange.model.store.namespaces import BACKUPS, POLICIES
 from exchange.model.venue.editions import edition_notice
@@ -37,6 +39,7 @@ from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import NEWEST_RULES, RULES_8
 from exchange.model.wire.codec import decode_entry_head
 from exchange.node.archive_replay import ArchiveReplays
+from exchange.node.backup.places import backup_places
 from exchange.node.data.forking import ForkDecision, halt_below
 from exchange.node.data.open_data import note_own_rules
 from exchange.node.market.active_rules import ActiveRules
@@ -404,6 +407,10 @@ class MarketHost:
             overrides=tuple(self.config.ouch.overrides().items()),
             order_path="python" if why_python else "native",
             order_path_reason=why_python,
+            host=this_host(),
+            serves_metrics=bool(self.config.metrics_listen),
+            lacks_native_engine=NATIVE not in BUILT_ENGINES,
+            backup_places=backup_places(core.directory.records),
         )
         return self._around.describe(own)
 

@@ -161,7 +161,9 @@ def _redact(node: pb.NodeStatus) -> None:
     node.ClearField("backup_time")
     node.ClearField("scrub_time")
     node.ClearField("resume_time")
-    node.order_path_reason = ""
+    node.order_path_reason = node.host = ""
+    node.serves_metrics = node.lacks_native_engine = False
+    node.backup_places.clear()
     if node.alarms:
         node.alarms[:] = ["an alarm is raised; staff credentials show it"]
 
@@ -208,9 +210,14 @@ def _node(status: NodeStatus) -> pb.NodeStatus:
         encrypted=status.encrypted,
         order_path=status.order_path,
         order_path_reason=status.order_path_reason,
+        host=status.host,
+        serves_metrics=status.serves_metrics,
+        lacks_native_engine=status.lacks_native_engine,
         overrides={key: json.dumps(value) for key, value in status.overrides},
     )
     node.start_time.FromNanoseconds(status.started_at_ns)
+    for place, began_s in status.backup_places:
+        node.backup_places[place].seconds = began_s
     if status.backup_s:
         node.backup_time.seconds = status.backup_s
     return node

@@ -15,6 +15,7 @@ from exchange.client import ClientError
 from exchange.client.transport.backoff import Backoff
 from exchange.errors import NotServing, OperatorFault
 from exchange.feeds.refdata.records import UnreadableRecord
+from exchange.files.hosts import this_host
 from exchange.model.store.namespaces import REBUILDS
 from exchange.redaction import describe
 from exchange.services.runtime.access.access_events import AccessReporter
@@ -22,6 +23,7 @@ from exchange.services.runtime.context import Context, ProcessResources
 from exchange.services.runtime.drill import NOTICE as DRILL_NOTICE
 from exchange.services.runtime.edition_defaults import config_under, overrides_of
 from exchange.services.runtime.hosting.checkpoint_rewind import rewind_checkpoint
+from exchange.services.runtime.hosting.data_places import data_places
 from exchange.services.runtime.hosting.progress import ProgressWatch
 from exchange.services.runtime.hosting.record_alarms import record_alarms
 from exchange.services.runtime.shard import Diverged
@@ -113,6 +115,9 @@ class ServiceRunner:
             restarts=self._restarts,
             overrides=overrides_of(self._shared.plan, self.name),
             findings=[Finding(**one._asdict()) for one in findings],
+            host=this_host(),
+            serves_metrics=bool(ctx.settings.metrics_listen),
+            data_places=data_places(ctx, self._service),
         )
 
     def _link_notices(self) -> list[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from exchange.config.node_config import OuchConfig
-from exchange.model.store.namespaces import CONSUMERS
+from exchange.model.store.namespaces import BACKUPS, CONSUMERS
 from tests.exchange.services.audit.rig import exctl
 from tests.service_rig import venue
 from tests.shard_rig import sharded
@@ -95,3 +95,17 @@ async def test_members_without_runaway_limits_are_named(tmp_path):
             await exctl(v, *f"runaway set {target} --window 1m --max-executions 9".split())
         await exctl(v, "runaway", "set", "mm2", "--window", "1m", "--max-rejections", "9")
         assert "trading program of mm1, mm2\n" in await exctl(v, "doctor", code=5)
+
+
+async def test_processes_report_where_they_run_to_staff_only(tmp_path, monkeypatch):
+    monkeypatch.setenv("LOCKSTEP_HOST", "rack-1")
+    async with venue(tmp_path, "identity", secure=True, demo=False) as v:
+        await v.admin.put_record(BACKUPS, "at/rack-2", b"1700000000")
+        (node,), (service,) = (await v.admin.status()).nodes, await v.admin.services()
+        assert (node.host, service.host) == ("rack-1", "rack-1")
+        assert node.backup_places["rack-2"].seconds == 1700000000
+        (store,) = service.data_places
+        assert (store.kind, store.host, store.original) == ("sqlite", "rack-1", True)
+        (node,) = (await v.client("alice").status()).nodes
+        assert not node.host
+        assert not node.backup_places

@@ -1,0 +1,47 @@
+"""The checks of `exctl doctor` on the hosts that a venue's processes run on."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cli.doctor.process_checks import ProcessReports
+from exchange.model.venue.findings import Finding, some_of
+
+
+def placement(venue: ProcessReports) -> Iterator[Finding]:
+    """All checks of this module."""
+    yield from metrics(venue)
+    yield from native_modules(venue)
+
+
+def metrics(venue: ProcessReports) -> Iterator[Finding]:
+    """On a venue of several hosts, every process that reports its host serves metrics."""
+    services = [service for service in venue.services if service.host and service.state != "lost"]
+    nodes = {name: node for name, node in venue.nodes.items() if node.host}
+    if len({process.host for process in nodes.values()} | {row.host for row in services}) < 2:  # noqa: PLR2004
+        return
+    if unwatched := [name for name, node in nodes.items() if not node.serves_metrics]:
+        yield Finding(
+            "metrics",
+            f"no metrics are served by {some_of(unwatched)}, so no alert on the leader, the "
+            "log's copies or the backups can fire",
+            "set metrics_listen in each node.toml, and restart one node at a time",
+        )
+    if hosts := {service.host for service in services if not service.serves_metrics}:
+        yield Finding(
+            "metrics",
+            f"services on {some_of(hosts)} serve no metrics, so their alarms raise no alert",
+            "set metrics_listen in services.toml, and restart the services",
+        )
+
+
+def native_modules(venue: ProcessReports) -> Iterator[Finding]:
+    """No node runs the reference engine for lack of the native one."""
+    if slow := [name for name, node in venue.nodes.items() if node.lacks_native_engine]:
+        yield Finding(
+            "engine",
+            f"the slower reference engine runs on {some_of(slow)}, because Lockstep was built "
+            "without its native modules",
+            "build the wheel on a machine with a C++20 compiler and Python's headers, install "
+            "it, and restart one node at a time",
+        )
