@@ -6,6 +6,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
+from exchange.config.address import join_address
 from exchange.config.node_config import NodeConfig, load_config
 from exchange.engine.build import build_engine
 from exchange.errors import OperatorFault
@@ -38,6 +39,17 @@ def problems_of(paths: Sequence[Path]) -> list[str]:
             if value != _shared(configs[first])[key]
         ]
     return problems
+
+
+def listen_addresses(config: NodeConfig) -> dict[str, str]:
+    """The listeners whose addresses a configuration fixes, by their settings."""
+    addresses = {"listen": config.listen, "metrics_listen": config.metrics_listen}
+    if config.cluster:
+        peer = config.cluster.listen_for_peers(config.node_name)
+        addresses["cluster.peer_listen"] = join_address(*peer)
+    if not (config.cluster and config.cluster.kind == "arbiter"):
+        addresses |= {"ouch.listen": config.ouch.listen, "link_listen": config.link_listen}
+    return {key: address for key, address in addresses.items() if address not in {"", "auto"}}
 
 
 def token_problems(path: Path) -> list[str]:

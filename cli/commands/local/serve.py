@@ -26,6 +26,8 @@ VERBOSITY = "NONE"
 """Of gRPC's core, likewise. Else it tells of each handshake that fails and of each wrong header:
 anybody who reaches the port could fill the disk with the node's log."""
 
+STATUS_S = 1.0
+
 
 @click.command("serve")
 @click.option(
@@ -40,7 +42,8 @@ def serve_command(config_path: Path, ouch: bool) -> None:
     """Run one node in the foreground until SIGINT or SIGTERM.
 
     Prints the endpoint on stdout when ready and logs to stderr. SIGHUP reloads certificates and
-    tokens, as a change of their files does.
+    tokens, as a change of their files does. Under systemd it reports readiness (Type=notify) once
+    its data is open and its ports are bound, also without a quorum.
 
     \b
     Example:
@@ -53,9 +56,12 @@ def serve_command(config_path: Path, ouch: bool) -> None:
 
     from cli.local.local_exchange import forget_endpoint, write_endpoint
     from exchange.config.node_config import load_config
+    from exchange.config.start_faults import require_listeners
     from exchange.config.watched_files import reload_on_hangup
     from exchange.errors import OperatorFault
+    from exchange.files.service_manager import extending_start, is_managed, report_status
     from exchange.node.composition import serve
+    from exchange.node.config_check import listen_addresses
 
     reload_on_hangup()
     start_logging(logging.INFO)
@@ -64,6 +70,11 @@ def serve_command(config_path: Path, ouch: bool) -> None:
     except OperatorFault as error:
         click.echo(f"exchange: {error}", err=True)
         sys.exit(exit_codes.USAGE)
+    try:
+        require_listeners(listen_addresses(config) if is_managed() else {})
+    except OperatorFault as error:
+        click.echo(f"exchange: {error}", err=True)
+        sys.exit(exit_codes.REFUSED)  # USAGE if a retry cannot help; see LazyGroup.invoke
     if config.engine == "auto":
         warn_without_native_engine(wants_path=config.order_path == "auto")
     if ouch and not config.ouch.listen:
@@ -76,8 +87,33 @@ def serve_command(config_path: Path, ouch: bool) -> None:
         served = True
         write_endpoint(data, node.endpoint)
         click.echo(f"serving {node.endpoint}")
+        stop_extending()
+        if is_managed():
+            _keep_reporting(node)
 
-    code = serve(config, on_started, source=config_path, restarts=True)
+    report_status(f"opening {data}, and replaying its log")
+    with extending_start() as stop_extending:
+        code = serve(config, on_started, source=config_path, restarts=True)
     if served:
         forget_endpoint(data)
     sys.exit(code)
+
+
+def _keep_reporting(node: AnyNode, reported: str = "") -> None:
+    """Report readiness to systemd, and from then on each change of the node's role."""
+    import asyncio
+
+    from exchange.errors import InvariantViolation
+    from exchange.files.service_manager import report_status
+    from exchange.node.cluster.arbiter_node import ArbiterNode
+
+    try:
+        role = "arbiter" if isinstance(node, ArbiterNode) else node.core.role
+    except InvariantViolation:  # it is stopping, or installs a snapshot
+        status = "its market is closed"
+    else:
+        waiting = "waiting for a quorum, or catching up with the primary"
+        status = waiting if role == "joining" else f"{role} at {node.endpoint}"
+    if status != reported:
+        report_status(status, is_ready=not reported)
+    asyncio.get_running_loop().call_later(STATUS_S, _keep_reporting, node, status)

@@ -17,11 +17,14 @@ import msgspec
 import uvloop
 
 from exchange.cancellation import cancel_until_done, leaving_no_tasks
+from exchange.config.start_faults import is_configuration_error
 from exchange.errors import OperatorFault
+from exchange.files.service_manager import is_managed
 from exchange.files.text import replace_text
 from exchange.rpc.access.call_limits.open_files import raise_open_files
 from exchange.services.runtime.cluster.connections import log
 from exchange.services.runtime.hosting.host import ServiceHost
+from exchange.services.runtime.hosting.readiness import Readiness, states_of
 from exchange.services.runtime.settings import ProcessPlan
 from exchange.services.runtime.state.rewinding import OtherLog
 from exchange.services.runtime.state.store_errors import CannotOpenStore
@@ -38,6 +41,7 @@ class StartupReport(msgspec.Struct, frozen=True):
         notes: alarms and announcements.
         faults: errors in the configuration.
         store_faults: databases that cannot be opened.
+        lasting_faults: those of `faults` that no retry can end.
     """
 
     services: list[str]
@@ -45,6 +49,7 @@ class StartupReport(msgspec.Struct, frozen=True):
     notes: list[str]
     faults: list[str]
     store_faults: list[str]
+    lasting_faults: list[str] = []
 
 
 class EndpointsFile:
@@ -98,7 +103,8 @@ def serve(
         on_ready: gets the lines that describe the started services.
         supervised: also stop when stdin closes, and keep running if a service cannot start.
     """
-    work = partial(_run, path=endpoints_file, on_ready=on_ready, supervised=supervised)
+    file, readiness = EndpointsFile(endpoints_file), Readiness(plan)
+    work = partial(_run, file=file, readiness=readiness, on_ready=on_ready, supervised=supervised)
     run_host(plan, work, sys.stdin.fileno() if supervised else None)
 
 
@@ -154,6 +160,8 @@ async def start(host: ServiceHost) -> StartupReport:
             started.store_faults.append(f"{name}: {runner.error}")
         elif isinstance(runner.error, OperatorFault) and not isinstance(runner.error, OtherLog):
             started.faults.append(f"{name}: {runner.error}")
+            if is_configuration_error(runner.error):
+                started.lasting_faults.append(started.faults[-1])
         alarms = runner.context.alarms.values()
         started.notes.extend(f"alarm on service {name}: {text}" for text in alarms)
         started.notes.extend(runner.context.announcements)
@@ -163,10 +171,16 @@ async def start(host: ServiceHost) -> StartupReport:
 def describe(
     processes: Sequence[StartupReport], endpoints: Mapping[str, str], *, supervised: bool
 ) -> list[str]:
-    """The lines to print. Unless `supervised`, raises OperatorFault if waiting would not help."""
+    """The lines to print. Unless `supervised`, raises OperatorFault if waiting would not help.
+
+    Under a service manager only an error in the configuration ends the start. A service that waits
+    for a database or a bucket keeps retrying, and the others serve meanwhile.
+    """
     faults = [text for one in processes for text in one.faults]
     if not any(one.any_runs for one in processes):
         faults += [text for one in processes for text in one.store_faults]
+    if is_managed():
+        faults = [text for one in processes for text in one.lasting_faults]
     if faults and not supervised:
         raise OperatorFault(faults[0])
     names = [name for one in processes for name in one.services]
@@ -179,14 +193,19 @@ def describe(
 
 
 async def _run(
-    host: ServiceHost, path: Path, on_ready: Callable[[list[str]], None], *, supervised: bool
+    host: ServiceHost,
+    file: EndpointsFile,
+    readiness: Readiness,
+    on_ready: Callable[[list[str]], None],
+    *,
+    supervised: bool,
 ) -> None:
     lines = describe([await start(host)], host.endpoints, supervised=supervised)
-    file = EndpointsFile(path)
     on_ready(lines + file.create(host.endpoints))
     try:
         while True:
             file.keep_current(host.endpoints)
+            readiness.report(states_of(host))
             await host.watch(WATCH_S)
     finally:
         file.remove()

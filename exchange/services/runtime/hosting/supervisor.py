@@ -21,6 +21,7 @@ from pathlib import Path
 import msgspec
 
 from exchange.client.transport.backoff import Backoff
+from exchange.config.start_faults import PassingFault
 from exchange.errors import OperatorFault
 from exchange.services.runtime.cluster.connections import log
 from exchange.services.runtime.hosting.process import (
@@ -30,6 +31,7 @@ from exchange.services.runtime.hosting.process import (
     StartupReport,
     describe,
 )
+from exchange.services.runtime.hosting.readiness import Readiness
 from exchange.services.runtime.hosting.roles import ProcessRole, assign_roles
 from exchange.services.runtime.hosting.runner import BACKOFF_S_FIRST, BACKOFF_S_MAX
 from exchange.services.runtime.hosting.worker import STOP_SIGNALS, WorkerStatus, run_worker
@@ -62,7 +64,7 @@ class RoleProcess:
         self.channel: socket.socket | None = None
         self.unread = b""
         self.started: StartupReport | None = None
-        self.fault = ""
+        self.fault, self.is_fault_lasting = "", False
         self.backoff = Backoff(BACKOFF_S_FIRST, BACKOFF_S_MAX)
 
 
@@ -81,7 +83,8 @@ class RoleSupervisor:
             web_processes=web_processes,
             consumer_processes=settings.consumer_processes,
         )
-        self._plan = plan
+        self._plan, self._readiness = plan, Readiness(plan)
+        self._states: dict[str, str] = {}
         self._lock = DirectoryLock(Path(settings.data_dir))
         stack.callback(self._lock.close)
         webs = [role for role in roles if "web" in role.services]
@@ -126,6 +129,8 @@ class RoleSupervisor:
                     lines = describe(started, self._endpoints, supervised=supervised)
                     on_ready(lines + file.create(self._endpoints))
                     self._is_ready = True
+                if self._is_ready:
+                    self._readiness.report(self._states)
         finally:
             if self._is_ready:
                 file.remove()
@@ -195,7 +200,8 @@ class RoleSupervisor:
         *lines, child.unread = (child.unread + data).split(b"\n")
         for line in lines:
             report = msgspec.json.decode(line, type=WorkerStatus)
-            child.fault = report.fault
+            child.fault, child.is_fault_lasting = report.fault, report.is_lasting
+            self._states |= report.states
             if report.started:
                 child.started = report.started
                 child.backoff.reset()
@@ -219,7 +225,8 @@ class RoleSupervisor:
             return
         text = child.fault or f"the process of {', '.join(child.role.services)} {how}"
         if is_fault and not self._is_ready:
-            raise OperatorFault(text)
+            raise OperatorFault(text) if child.is_fault_lasting else PassingFault(text)
+        self._states |= dict.fromkeys(child.role.services, f"restarts: {text}")
         pause_s = child.backoff.next_s()
         child.start_at = time.monotonic() + pause_s
         log.warning("%s; process %s restarts in %g s", text, child.role.name, pause_s)

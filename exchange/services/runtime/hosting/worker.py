@@ -10,10 +10,12 @@ from typing import NoReturn
 import msgspec
 
 from exchange.client import ClientError
+from exchange.config.start_faults import is_configuration_error
 from exchange.errors import OperatorFault
 from exchange.services.runtime.cluster.connections import log
 from exchange.services.runtime.hosting.host import ServiceHost
 from exchange.services.runtime.hosting.process import WATCH_S, StartupReport, run_host, start
+from exchange.services.runtime.hosting.readiness import states_of
 from exchange.services.runtime.hosting.roles import ProcessRole
 from exchange.services.runtime.settings import ProcessPlan
 from storage.platform import die_with_parent, lower_priority, name_process
@@ -28,11 +30,15 @@ class WorkerStatus(msgspec.Struct, frozen=True):
         endpoints: those that changed; "" for one that is gone.
         started: once, when no service is starting any more.
         fault: why the process exits.
+        is_lasting: that fault is in the configuration.
+        states: of its services, as `readiness.states_of` gives them.
     """
 
     endpoints: dict[str, str] = {}
     started: StartupReport | None = None
     fault: str = ""
+    is_lasting: bool = False
+    states: dict[str, str] = {}
 
 
 def run_worker(
@@ -45,13 +51,16 @@ def run_worker(
 
     async def work(host: ServiceHost) -> None:
         started = await start(host)
-        send(WorkerStatus(reported := host.endpoints, started))
+        reported, states = host.endpoints, states_of(host)
+        send(WorkerStatus(reported, started, states=states))
         while True:
             await host.watch(WATCH_S)
             if (now := host.endpoints) != reported:
                 both = dict.fromkeys(reported, "") | now
                 send(WorkerStatus({key: to for key, to in both.items() if to != reported.get(key)}))
                 reported = now
+            if states != (states := states_of(host)):
+                send(WorkerStatus(states=states))
 
     code = 1
     try:
@@ -66,7 +75,7 @@ def run_worker(
         run_host(plan, work, channel.fileno())
         code = 0
     except (OperatorFault, ClientError) as error:
-        send(WorkerStatus(fault=str(error)))
+        send(WorkerStatus(fault=str(error), is_lasting=is_configuration_error(error)))
     except BaseException:  # outermost: it must not unwind into the parent's stack
         log.exception("process %s failed", role.name)
     finally:
