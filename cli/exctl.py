@@ -267,7 +267,7 @@ TABLE = {name: command for section in SECTIONS.values() for name, command in sec
 @click.group(
     cls=LazyGroup,
     table=TABLE,
-    sections=SECTIONS,
+    sections={heading: dict(sorted(section.items())) for heading, section in SECTIONS.items()},
     params=global_options(with_env=True),
     context_settings={"help_option_names": ["-h", "--help"]},
 )

@@ -394,7 +394,9 @@ def test_help_lists_every_command_once_under_a_task() -> None:
     listing = output[output.index("Check health:") :]
 
     assert re.findall(r"^(\S.*):$", listing, re.MULTILINE) == list(SECTIONS)
-    assert re.findall(r"^  (\S+)", listing, re.MULTILINE) == list(TABLE)
+    assert re.findall(r"^  (\S+)", listing, re.MULTILINE) == [
+        name for section in SECTIONS.values() for name in sorted(section)
+    ]
 
 
 def paths() -> list[tuple[str, ...]]:
