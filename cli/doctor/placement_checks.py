@@ -4,22 +4,30 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from cli.doctor.host_loss import host_loss
 from cli.doctor.process_checks import ProcessReports
+from cli.doctor.venue_layout import layout_of
 from exchange.model.venue.findings import Finding, some_of
 
 
 def placement(venue: ProcessReports) -> Iterator[Finding]:
-    """All checks of this module."""
-    yield from metrics(venue)
+    """What a host's loss would do, and the checks below."""
+    layout = layout_of(venue)
+    yield from host_loss(layout)
+    if len(layout.process_hosts) > 1:
+        yield from metrics(venue)
     yield from native_modules(venue)
 
 
 def metrics(venue: ProcessReports) -> Iterator[Finding]:
-    """On a venue of several hosts, every process that reports its host serves metrics."""
+    """Every process serves metrics. Those of release 0.4.0 report neither that nor their host."""
     services = [service for service in venue.services if service.host and service.state != "lost"]
-    nodes = {name: node for name, node in venue.nodes.items() if node.host}
-    if len({process.host for process in nodes.values()} | {row.host for row in services}) < 2:  # noqa: PLR2004
-        return
+    nodes = {
+        f"{shard}/{node.name}".removeprefix("/"): node
+        for shard, view in venue.shards.items()
+        for node in view.nodes
+        if node.host
+    }
     if unwatched := [name for name, node in nodes.items() if not node.serves_metrics]:
         yield Finding(
             "metrics",

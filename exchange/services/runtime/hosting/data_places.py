@@ -21,7 +21,7 @@ _disk_host = lru_cache(maxsize=256)(disk_host)
 
 def data_places(ctx: Context[Any], service: Service) -> list[DataPlace]:
     """From the configuration, so a standby reports the store that it would open."""
-    if "database" not in service.config.__struct_fields__:
+    if not service.has_database:
         return []
     url: str = ctx.config.database
     is_original = service.keeps_originals or not service.rebuilds
@@ -35,7 +35,12 @@ def data_places(ctx: Context[Any], service: Service) -> list[DataPlace]:
         getattr(ctx.settings, "backup", None), "direct_urls", {}
     )
     url = direct_urls.get(postgres.address(url), url)
-    return [DataPlace(kind="postgresql", address=database_address(url), original=is_original)]
+    place = DataPlace(kind="postgresql", address=database_address(url), original=is_original)
+    if ctx.durability and (servers := ctx.durability.servers):
+        place.host = host_name(servers.primary)
+        place.synchronous_standbys.extend(map(host_name, servers.synchronous))
+        place.other_standbys.extend(map(host_name, servers.others))
+    return [place]
 
 
 def database_address(url: str) -> str:

@@ -178,8 +178,13 @@ async def test_doctor_hears_of_a_server_that_can_lose_commits(tmp_path, monkeypa
             await finds()
             with postgres(standby_of=url, streams=True):
                 await finds("only asynchronous standbys")
+                assert v.context("s").durability.servers == ("127.0.0.1", [], ["walreceiver"])
                 configure("synchronous_standby_names = '*'")
                 await finds()
+                assert v.context("s").durability.servers == ("127.0.0.1", ["walreceiver"], [])
+                sql(url, "GRANT pg_monitor TO plain")
+                beside = ("127.0.0.1", ["127.0.0.1"], [])
+                await eventually(lambda: v.context("s").durability.servers == beside)
                 configure("synchronous_commit = local")
                 await finds("synchronous_commit = local", serious=True)
 
