@@ -124,6 +124,7 @@ nav:
       - reference/grpc.md
       - reference/rest-routes.md
       - reference/records.md
+      - reference/alarms.md
       - reference/limits.md
       - reference/performance.md
       - reference/accuracy.md

@@ -15,7 +15,7 @@ HERE = "cli.commands."
 SECTIONS = {
     "Check health": {
         "status": LazyCommand(
-            HERE + "operations.status", "status", "Nodes: role, health, progress."
+            HERE + "operations.status", "status", "Nodes and services: health, progress."
         ),
         "doctor": LazyCommand(
             HERE + "operations.doctor", "doctor", "What to fix before production."

@@ -1,4 +1,4 @@
-"""Generate the reference pages from the code (`make docs`)."""
+"""Generate the reference pages and the alert rules from the code (`make docs`)."""
 
 from __future__ import annotations
 
@@ -13,11 +13,13 @@ import click
 import msgspec
 
 from cli import exchange, exctl
+from exchange.alarms.prometheus_rules import rules_yaml
 from exchange.config import NodeConfig
 from exchange.model.store import namespaces
 from exchange.model.venue.editions import DEFAULTS, EDITIONS
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.settings import Settings
+from tests.manual.alarm_pages import alarms_page, monitoring_page
 from tests.manual.api_pages import grpc_page, python_page, rest_page
 from tests.tidy_source import ROOT
 
@@ -167,6 +169,9 @@ def records_page():
 
 
 PAGES = {
+    "../deploy/monitoring/alerts.yaml": rules_yaml,
+    "venue/monitoring.md": monitoring_page,
+    "reference/alarms.md": alarms_page,
     "reference/cli.md": cli_page,
     "reference/compatibility.md": compatibility_page,
     "reference/configuration.md": configuration_page,

@@ -7,6 +7,9 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from exchange.alarms.raised import STOPPED_STATES, alarms_of_node, alarms_of_service
+from exchange.alarms.table import CRITICAL, PROMETHEUS, REGISTRY, Alarm, declared
+from exchange.api.v1.common_pb2 import RaisedAlarm
 from exchange.api.v1.runtime_service_pb2 import ListServicesResponse, ServiceStatus
 from exchange.client.cluster_view import ClusterView, rules_of
 from exchange.client.messages import NodeStatus
@@ -17,7 +20,7 @@ from exchange.services.runtime.definition import load_service, service_names
 
 SCRUB_DAYS = 7
 BACKUP_S = 26 * 3600
-ALARMS = "do what the alarm says; the log of that process has more"
+NODE_UNIT = "lockstep-node@"
 
 
 class ProcessReports(NamedTuple):
@@ -73,42 +76,45 @@ def tls(venue: ProcessReports) -> Iterator[Finding]:
         )
 
 
+def _alarm_finding(alarm: Alarm | RaisedAlarm, problem: str, check: str = "health") -> Finding:
+    return Finding(check, problem, alarm.first_action, serious=alarm.severity == CRITICAL)
+
+
+def _naming_unit(finding: Finding, node: str) -> Finding:
+    return finding._replace(fix=finding.fix.replace(NODE_UNIT + "NAME", NODE_UNIT + node))
+
+
 def health(venue: ProcessReports) -> Iterator[Finding]:
     """Every node runs, without alarms."""
-    start = "start it, or see its log"
     for shard, view in venue.shards.items():
+        names = {node.endpoint: node.name for node in view.nodes}
         for endpoint in sorted(view.errors):
             problem = f"the node at {endpoint} does not answer ({view.errors[endpoint].message})"
-            yield Finding("health", problem, start, serious=True)
+            finding = _alarm_finding(declared(REGISTRY, "down"), problem)
+            yield _naming_unit(finding, names.get(endpoint, "NAME"))
         for node in view.nodes:
-            for alarm in () if node.endpoint in view.errors else node.alarms:
-                problem = f"node {_named(shard, node)}: {alarm}"
-                yield Finding("health", problem, ALARMS, serious=not node.connected)
+            for alarm in () if node.endpoint in view.errors else alarms_of_node(node):
+                finding = _alarm_finding(alarm, f"node {_named(shard, node)}: {alarm.text}")
+                yield _naming_unit(finding, node.name)
 
 
 def services(venue: ProcessReports) -> Iterator[Finding]:
     """The services of each shard run, without alarms. Only those that run report settings."""
-    start = "start with `exchange up` or `exchange service run`; see the log if that fails"
-    forget = f"{start}. `exctl service forget` drops one that is no longer wanted"
     for number, (shard, listed) in enumerate(venue.registries.items()):
         where = f" on {shard}" if shard else ""
-        running = {one.name for one in listed.services if one.state == "running"}
         rows = [*listed.services, *listed.absent]
-        for one in rows:
-            if one.state in {"failed", "lost", "absent"}:
-                problem = "; ".join([f"service {one.name}{where} is {one.state}", *one.alarms])
-                yield Finding("health", problem, start, serious=one.name not in running)
-            else:
-                for alarm in one.alarms:
-                    yield Finding("health", f"service {one.name}{where}: {alarm}", ALARMS)
+        for row in rows:
+            state = f" is {row.state};" if row.state in STOPPED_STATES else ":"
+            for alarm in alarms_of_service(row, rows):
+                yield _alarm_finding(alarm, f"service {row.name}{where}{state} {alarm.text}")
         local = {name for name in service_names() if not (number and load_service(name).spans)}
-        missing = local - {one.name for one in rows}
+        missing = local - {row.name for row in rows}
         if stopped := missing & {*listed.consumers}:  # a node lists them as absent only later
             problem = f"these services have stopped{where}: {some_of(stopped)}"
-            yield Finding("health", problem, forget, serious=True)
+            yield _alarm_finding(declared(REGISTRY, "absent"), problem)
         if unused := [name for name in missing - stopped if load_service(name).default]:
             problem = f"these services do not run{where}, and are not checked: {some_of(unused)}"
-            yield Finding("services", problem, start)
+            yield Finding("services", problem, declared(REGISTRY, "lost").first_action)
 
 
 def coverage(venue: ProcessReports) -> Iterator[Finding]:
@@ -181,11 +187,12 @@ def storage(venue: ProcessReports) -> Iterator[Finding]:
 def backups(venue: ProcessReports) -> Iterator[Finding]:
     """A complete backup is recent. The home shard keeps the time of the last one."""
     home = next(iter(venue.shards.values())).foremost
-    fix = "schedule `exctl venue backup --dated`, and see why it exits with a status other than 0"
+    alarm = declared(PROMETHEUS, "backup-age")
     if home and home.engine and not home.HasField("backup_time"):
-        yield Finding("backup", "no complete backup is recorded", fix)
+        yield _alarm_finding(alarm, "no complete backup is recorded", "backup")
     elif home and home.engine and (age_s := time.time() - home.backup_time.seconds) > BACKUP_S:
-        yield Finding("backup", f"the last complete backup is {age_s / 3600:.0f} hours old", fix)
+        problem = f"the last complete backup is {age_s / 3600:.0f} hours old"
+        yield _alarm_finding(alarm, problem, "backup")
 
 
 def disks(venue: ProcessReports) -> Iterator[Finding]:
@@ -196,8 +203,7 @@ def disks(venue: ProcessReports) -> Iterator[Finding]:
                 yield Finding(
                     "disk",
                     f"the disk of {_named(shard, node)} is full in {node.disk_days_left:.0f} days",
-                    "grow the volume, or set retention.archive_url with a lower retention.bytes "
-                    "or retention.disk_percent",
+                    declared(PROMETHEUS, "disk-filling").first_action,
                     serious=True,
                 )
 

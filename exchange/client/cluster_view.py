@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from exchange.alarms.raised import add_node_alarm
 from exchange.client.errors import ClientError
 from exchange.client.messages import GetStatusResponse, NodeStatus, Register
 from exchange.model.versions.rules_version import RULES_8
@@ -58,7 +59,8 @@ class ClusterView(NamedTuple):
             if rivals:
                 found[one.name] = told = _copy(one)
                 told.healthy = False
-                told.alarms.append(f"{rivals[0]} leads too, in another generation: {TWO_MARKETS}")
+                text = f"{rivals[0]} leads too, in another generation: {TWO_MARKETS}"
+                add_node_alarm(told, "two-primaries", text)
         return [found[name] for name in sorted(found)]
 
     @property
@@ -157,10 +159,10 @@ class ClusterView(NamedTuple):
         told = _copy(node)
         if node.endpoint in self.errors:
             told.role, told.healthy, told.pid = DOWN, False, 0
-            told.alarms.append(f"does not answer at {node.endpoint}")
+            add_node_alarm(told, "down", f"does not answer at {node.endpoint}")
         elif not node.connected:
             told.healthy = False
-            told.alarms.append(f"{teller} has no link to it")
+            add_node_alarm(told, "no-link", f"{teller} has no link to it")
         return told
 
 

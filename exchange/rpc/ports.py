@@ -150,6 +150,9 @@ class StatusCore(Protocol):
     def scrubbed_s(self) -> float:
         """When the last scrub of this node's data ended, in Unix time; 0 if none has."""
 
+    def alarm_names(self) -> tuple[str, ...]:
+        """The names of this node's alarms, in the order of the texts in its status."""
+
     def status(self) -> list[NodeStatus]:
         """This node and those it knows."""
 

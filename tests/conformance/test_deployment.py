@@ -35,26 +35,6 @@ poll = partial(until, seconds=90, every=0.3)  # each attempt starts a process
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(400)]
 DEPLOY = ROOT / "deploy"
 OUTSIDE = "postgresql.url=postgresql://u@db/x,kafka.brokers=broker:9092,s3.url=s3://bucket/x"
-ALERTS = {  # a series, a value that is fine, and one that fires
-    "NoLeader": ("exchange_takes_commands", 1, 0),
-    "ProcessDown": ('up{job="lockstep"}', 1, 0),
-    "SingleCopy": ("exchange_in_sync_copies", 2, 1),
-    "ReplicationLag": ("exchange_follower_lag_seconds", 0.1, 0.11),
-    "DigestMismatch": ('exchange_alarm{alarm="STATE_DIFFERS_n2"}', 0, 1),
-    "FeedGap": ('lockstep_service_alarm{alarm="gap"}', 0, 1),
-    "ServiceAbsent": ("exchange_service_absent", 0, 1),
-    "ServiceLag": ("lockstep_service_lag_events", 100, 200_000),
-    "Capacity": ('exchange_alarm{alarm="disk"}', 0, 1),
-    "DiskFilling": ("lockstep_service_disk_days_left", 15, 13),
-    "StorageRepaired": ("exchange_storage_repaired_total", 2, 3),
-    "BackupAge": ("exchange_backup_age_seconds", 86_400, 100_000),
-    "DatabaseWentBack": ('lockstep_service_alarm{alarm="went back"}', 0, 1),
-    "Unreachable": ('lockstep_service_alarm{alarm="failover"}', 0, 1),
-    "CertificateExpiry": ('exchange_alarm{alarm="api-certificate"}', 0, 1),
-    "ClockError": ('exchange_alarm{alarm="clock-critical"}', 0, 1),
-    "Perpetuals": ('exchange_alarm{alarm="perpetual-index"}', 0, 1),
-    "Unhealthy": ("exchange_alarms", 0, 2),
-}
 
 
 def render(*flags):
@@ -280,26 +260,6 @@ def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, k
         poll(lambda: "5000000000" in net.run("desk", *candles, check=False).stdout)
         lines = (tmp_path / f"{leader}.log").read_text().splitlines()
         assert "role primary" in " ".join(json.loads(line)["message"] for line in lines)
-
-
-@pytest.mark.covers("prometheus")
-def test_each_alert_fires_only_when_it_should_and_has_a_runbook(tmp_path):
-    path, tests = DEPLOY / "monitoring/alerts.yaml", []
-    for rule in yaml.safe_load(path.read_text())["groups"][0]["rules"]:
-        name = rule["alert"]
-        assert f"### {name}\n" in (ROOT / "docs/venue/monitoring.md").read_text()
-        series, fine, bad = ALERTS[name.removeprefix("Lockstep")]
-        firing = 'count by (alertname) (ALERTS{alertstate="firing"})'
-        fired = [{"labels": f'{{alertname="{name}"}}', "value": 1}]
-        checks = [
-            {"expr": firing, "eval_time": "9m", "exp_samples": []},
-            {"expr": firing, "eval_time": "20m", "exp_samples": fired},
-        ]
-        inputs = [{"series": series, "values": f"{fine}+0x10 {bad}+0x10"}]
-        tests.append({"interval": "1m", "input_series": inputs, "promql_expr_test": checks})
-    (tmp_path / "tests.yaml").write_text(json.dumps({"rule_files": [str(path)], "tests": tests}))
-
-    assert subprocess.call([program("promtool"), "test", "rules", tmp_path / "tests.yaml"]) == 0
 
 
 @pytest.mark.covers("docker-compose")

@@ -118,7 +118,7 @@ class Pods:
         text = re.sub(r":(\d{4})\b", lambda x: f":{self.ports.get(x[1], x[1])}", text)
         return text.replace("/lockstep/", f"{self.folder / name}/")
 
-    def run(self, *command):
+    def run(self, *command, codes=(0,)):
         done = subprocess.run(
             [PROGRAMS / command[0], *command[1:]],
             cwd=self.folder,
@@ -126,7 +126,7 @@ class Pods:
             text=True,
             check=False,
         )
-        assert done.returncode == 0, done.stderr
+        assert done.returncode in codes, done.stderr
         return done.stdout
 
     def make_keys(self):
@@ -167,13 +167,12 @@ def test_the_chart_backs_up_two_shards_on_schedule_and_restores_them(tmp_path, m
     pods.folder.mkdir()
     second, text = pods.make_keys(), render("--set", Pods.FLAGS)
 
-    def exctl(words):
-        return pods.run(
-            "exctl", "--context", "venue", "--timeout", "120", "-o", "json", *words.split()
-        )
+    def exctl(words, codes=(0,)):
+        options = "--context", "venue", "--timeout", "120", "-o", "json"
+        return pods.run("exctl", *options, *words.split(), codes=codes)
 
     def are_running(shard, *names):
-        status = json.loads(exctl(f"--shard {shard} status"))
+        status = json.loads(exctl(f"--shard {shard} status", codes=(0, 5)))
         return {*names} <= {x["name"] for x in status["services"] if x["state"] == "running"}
 
     with ExitStack() as stack:

@@ -17,8 +17,8 @@ from cli.framework.verb import App, Verb, with_app
 def doctor(app: App) -> None:
     """List what stands between this venue and production, each with its fix.
 
-    It changes nothing, and needs a staff credential. Exits with 5 if a finding is serious, and
-    with 0 if there are only warnings.
+    It changes nothing, and needs a staff credential. Exits with 5 if a finding is serious, as
+    every critical alarm is, and with 0 if there are only warnings.
 
     \b
     Examples:

@@ -13,6 +13,7 @@ from cli.framework.verb import App, Verb, noun, with_app, yes_option
 
 if TYPE_CHECKING:
     from cli.framework.output import Columns
+    from exchange.api.v1.common_pb2 import RaisedAlarm
     from exchange.api.v1.runtime_service_pb2 import ServiceStatus
     from exchange.client import AsyncClient
 
@@ -36,12 +37,25 @@ WIDE: Columns[ServiceStatus] = {
 }
 
 
+def alarm_lines(owner: str, alarm: RaisedAlarm) -> list[str]:
+    """An alarm's line, and for a critical one a second line with the first action."""
+    from exchange.alarms.table import CRITICAL
+
+    lines = [f"alarm on {owner}: {alarm.text}"]
+    if alarm.severity == CRITICAL:
+        lines.append(f"  CRITICAL. {alarm.first_action}")
+    return lines
+
+
 def show_services(app: App, found: list[ServiceStatus], *, wide: bool) -> None:
     """Print services and their alarms."""
+    from exchange.alarms.raised import alarms_of_service
+
     app.output.rows("services", found, WIDE if wide else COLUMNS)
     for row in found:
-        for alarm in row.alarms:
-            app.output.note(f"alarm on service {row.name}: {alarm}")
+        for alarm in alarms_of_service(row, found):
+            for line in alarm_lines(f"service {row.name}", alarm):
+                app.output.note(line)
         for notice in row.notices:
             app.output.note(f"notice from service {row.name}: {notice}")
 
@@ -67,6 +81,7 @@ def list_services(app: App) -> None:
 
 
 async def _problems_of_other_shards(client: AsyncClient) -> list[str]:
+    from exchange.alarms.raised import alarms_of_service
     from exchange.client import UnavailableError
 
     problems = []
@@ -76,12 +91,12 @@ async def _problems_of_other_shards(client: AsyncClient) -> list[str]:
         except UnavailableError as error:
             problems.append(f"shard {shard.name} does not answer: {error.message}")
             continue
-        problems += [
-            f"alarm on service {row.name} of shard {shard.name}: {alarm}"
-            for row in rows
-            if not row.healthy
-            for alarm in row.alarms or [row.state]
-        ]
+        for row in rows:
+            owner = f"service {row.name} of shard {shard.name}"
+            alarms = alarms_of_service(row, rows)
+            problems += [line for alarm in alarms for line in alarm_lines(owner, alarm)]
+            if not (row.healthy or alarms):
+                problems.append(f"alarm on {owner}: {row.state}")
     return problems
 
 

@@ -1,4 +1,4 @@
-"""`exctl status`: the nodes at a glance."""
+"""`exctl status`: the nodes and services at a glance."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from cli.commands.operations.service import show_services
+from cli.commands.operations.service import alarm_lines, show_services
 from cli.framework import exit_codes
 from cli.framework.output import TABLE, warn
 from cli.framework.params import Seconds
@@ -22,6 +22,9 @@ if TYPE_CHECKING:
     from exchange.client import AsyncClient
     from exchange.client.cluster_view import ClusterView
     from exchange.client.messages import NodeStatus, Register
+
+    Services = list[ServiceStatus] | None
+    """A cluster's services; None if the primary answers but did not list them."""
 
 T = TypeVar("T")
 DIGEST_CHARS = 8
@@ -106,10 +109,11 @@ wide_option = click.option("--wide", is_flag=True, help="All columns.")
 @wide_option
 @with_app
 def status(app: App, watch: bool, every: float, wide: bool) -> None:
-    """Show each node's role, health and progress.
+    """Show each node's role, health and progress, and each service's state.
 
-    Unknown values are left empty. Exits with 5 if an alarm is raised or an endpoint does not
-    answer, and with 3 if none does. It covers all shards, unless --shard names one.
+    Unknown values are left empty. Exits with 5 if a node has an alarm or does not answer, a
+    service has a critical alarm, or an expected service has stopped; and with 3 if no endpoint
+    answers. It covers all shards, unless --shard names one.
 
     \b
     Examples:
@@ -124,24 +128,38 @@ def status(app: App, watch: bool, every: float, wide: bool) -> None:
         views = app.drive(lambda: ask_shards(app.connection))
         if watch and app.output.is_table:
             click.clear()
-        code = show(app, views[""], wide=wide) if "" in views else _show_shards(app, views, wide)
+        services = {name: _ask_services(app, view) for name, view in views.items()}
+        if "" in views:
+            code = _show_cluster(app, views[""], services[""], wide)
+        else:
+            code = _show_shards(app, views, services, wide)
+        if code == exit_codes.OK and any(map(_needs_attention, services.values())):
+            code = exit_codes.UNHEALTHY
         if not watch:
             sys.exit(code)
         time.sleep(every)
 
 
-def _show_shards(app: App, views: dict[str, ClusterView], wide: bool) -> int:
+def _needs_attention(services: Services) -> bool:
+    from exchange.alarms.raised import has_critical_alarm
+
+    return services is None or has_critical_alarm(services)
+
+
+def _show_shards(
+    app: App, views: dict[str, ClusterView], services: dict[str, Services], wide: bool
+) -> int:
     if app.output.form == TABLE:
         for index, (name, view) in enumerate(views.items()):
             click.echo(f"\nshard {name}" if index else f"shard {name} (home)")
-            show(app, view, wide=wide)
+            _show_cluster(app, view, services[name], wide)
     elif app.output.is_table:
         shown = ["shard", *(name for name, is_wide in CLUSTER.items() if wide or not is_wide)]
         rows = [(name, node) for name, view in views.items() for node in view.nodes]
         cells = [[name, *(CELLS[column](node) for column in shown[1:])] for name, node in rows]
         app.output.table(shown, cells)
     else:
-        told = {name: _document(app, view) for name, view in views.items()}
+        told = {name: _document(view, services[name]) for name, view in views.items()}
         app.output.record({**next(iter(told.values())), "shards": told}, {})
     for name, view in views.items():
         if not view.answers:
@@ -167,7 +185,13 @@ def _tell_errors(view: ClusterView) -> int:
 
 
 def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
-    """Print the status of the nodes. Returns the exit status."""
+    """Print the status of one cluster. Returns the exit status, which only its nodes decide."""
+    return _show_cluster(app, view, _ask_services(app, view), wide)
+
+
+def _show_cluster(app: App, view: ClusterView, services: Services, wide: bool) -> int:
+    from exchange.alarms.raised import alarms_of_node
+
     if not view.answers:
         return _tell_errors(view)
     for endpoint, error in view.errors.items():
@@ -175,7 +199,6 @@ def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
         if "certificate" in error.message:
             warn(error.message)
     if app.output.is_table:
-        services = app.drive(lambda: _services(app, view))
         columns = SINGLE if view.register is None else CLUSTER
         shown = [name for name, is_wide in columns.items() if wide or not is_wide]
         app.output.table(shown, [[CELLS[name](node) for name in shown] for node in view.nodes])
@@ -189,15 +212,16 @@ def show(app: App, view: ClusterView, *, wide: bool = False) -> int:
                 f"activates version {first.newest_rules_version}"
             )
         for node in view.nodes:
-            for alarm in dict.fromkeys(node.alarms):  # two nodes may refuse it in the same words
-                app.output.note(f"alarm on {node.name}: {alarm}")
+            for alarm in alarms_of_node(node):
+                for line in alarm_lines(node.name, alarm):
+                    app.output.note(line)
         if held := app.drive(lambda: _ask_one(app, view, ex_date_notice)):
             app.output.note(held)
         if services and app.output.form == TABLE:
             click.echo()
             show_services(app, services, wide=wide)
     else:
-        app.output.record(_document(app, view), {})
+        app.output.record(_document(view, services), {})
     return exit_codes.OK if view.is_healthy else exit_codes.UNHEALTHY
 
 
@@ -206,29 +230,44 @@ def _path(node: NodeStatus) -> str:
     return f"{node.name} {node.order_path}" + (f" ({why})" if why else "")
 
 
-def _document(app: App, view: ClusterView) -> dict[str, Any]:
+def _document(view: ClusterView, services: Services) -> dict[str, Any]:
     from exchange.client import as_dict
 
     told = as_dict(view.newest) if view.answers else {}
     told["nodes"] = [as_dict(node) for node in view.nodes]
-    told["services"] = [as_dict(service) for service in app.drive(lambda: _services(app, view))]
+    told["services"] = [as_dict(service) for service in services or ()]
     told["unreachable"] = sorted(view.errors)
     return told
 
 
-async def _services(app: App, view: ClusterView) -> list[ServiceStatus]:
-    """The service registry. Nodes of release 0.1.0 have none."""
-    return await _ask_one(app, view, lambda client: client.services(absent=True)) or []
+def _ask_services(app: App, view: ClusterView) -> Services:
+    services = app.drive(lambda: _ask_one(app, view, _list_services))
+    if services is None and view.leading:
+        warn("the primary did not list the services, so their alarms are unknown")
+        return None
+    return services or []
+
+
+async def _list_services(client: AsyncClient) -> list[ServiceStatus]:
+    from exchange.client import ClientError
+
+    try:
+        return await client.services(absent=True)
+    except ClientError as error:
+        if error.fault.code in {"UNIMPLEMENTED", "PERMISSION_DENIED"}:  # release 0.1.0 has no list
+            return []
+        raise
 
 
 async def _ask_one(
     app: App, view: ClusterView, ask: Callable[[AsyncClient], Awaitable[T]]
 ) -> T | None:
-    """The answer of the first serving data node that gives one."""
+    """The first answer of a serving data node. The primary goes first: it knows absent services."""
     from cli.inspection.cluster_view import ASK_S
     from exchange.client import ClientError
 
-    for endpoint, answer in zip(view.endpoints, view.answers, strict=True):
+    answers = zip(view.endpoints, view.answers, strict=True)
+    for endpoint, answer in sorted(answers, key=lambda pair: not pair[1].nodes[0].may_serve):
         if answer.nodes[0].may_serve or answer.nodes[0].role in {"standby", "dr"}:
             async with app.connection.client(
                 endpoint=endpoint, timeout_s=ASK_S, routed=False

@@ -727,6 +727,18 @@ class ResponseHeader(_message.Message):
     age_ms: int
     def __init__(self, cluster_id: _Optional[str] = ..., node: _Optional[str] = ..., log_index: _Optional[int] = ..., epoch: _Optional[int] = ..., age_ms: _Optional[int] = ...) -> None: ...
 
+class RaisedAlarm(_message.Message):
+    __slots__ = ("name", "severity", "text", "first_action")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SEVERITY_FIELD_NUMBER: _ClassVar[int]
+    TEXT_FIELD_NUMBER: _ClassVar[int]
+    FIRST_ACTION_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    severity: str
+    text: str
+    first_action: str
+    def __init__(self, name: _Optional[str] = ..., severity: _Optional[str] = ..., text: _Optional[str] = ..., first_action: _Optional[str] = ...) -> None: ...
+
 class TickBand(_message.Message):
     __slots__ = ("from_price", "tick_size")
     FROM_PRICE_FIELD_NUMBER: _ClassVar[int]

@@ -223,7 +223,7 @@ class TokenHash(_message.Message):
     def __init__(self, name: _Optional[str] = ..., role: _Optional[str] = ..., sha256: _Optional[str] = ...) -> None: ...
 
 class ServiceStatus(_message.Message):
-    __slots__ = ("name", "instance", "state", "healthy", "endpoints", "seq", "lag_events", "alarms", "pid", "version", "restarts", "notices", "overrides", "findings", "host", "serves_metrics", "data_places")
+    __slots__ = ("name", "instance", "state", "healthy", "endpoints", "seq", "lag_events", "alarms", "pid", "version", "restarts", "notices", "overrides", "findings", "host", "serves_metrics", "data_places", "raised_alarms")
     class EndpointsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -255,6 +255,7 @@ class ServiceStatus(_message.Message):
     HOST_FIELD_NUMBER: _ClassVar[int]
     SERVES_METRICS_FIELD_NUMBER: _ClassVar[int]
     DATA_PLACES_FIELD_NUMBER: _ClassVar[int]
+    RAISED_ALARMS_FIELD_NUMBER: _ClassVar[int]
     name: str
     instance: str
     state: str
@@ -272,7 +273,8 @@ class ServiceStatus(_message.Message):
     host: str
     serves_metrics: bool
     data_places: _containers.RepeatedCompositeFieldContainer[DataPlace]
-    def __init__(self, name: _Optional[str] = ..., instance: _Optional[str] = ..., state: _Optional[str] = ..., healthy: _Optional[bool] = ..., endpoints: _Optional[_Mapping[str, str]] = ..., seq: _Optional[int] = ..., lag_events: _Optional[int] = ..., alarms: _Optional[_Iterable[str]] = ..., pid: _Optional[int] = ..., version: _Optional[str] = ..., restarts: _Optional[int] = ..., notices: _Optional[_Iterable[str]] = ..., overrides: _Optional[_Mapping[str, str]] = ..., findings: _Optional[_Iterable[_Union[Finding, _Mapping]]] = ..., host: _Optional[str] = ..., serves_metrics: _Optional[bool] = ..., data_places: _Optional[_Iterable[_Union[DataPlace, _Mapping]]] = ...) -> None: ...
+    raised_alarms: _containers.RepeatedCompositeFieldContainer[_common_pb2.RaisedAlarm]
+    def __init__(self, name: _Optional[str] = ..., instance: _Optional[str] = ..., state: _Optional[str] = ..., healthy: _Optional[bool] = ..., endpoints: _Optional[_Mapping[str, str]] = ..., seq: _Optional[int] = ..., lag_events: _Optional[int] = ..., alarms: _Optional[_Iterable[str]] = ..., pid: _Optional[int] = ..., version: _Optional[str] = ..., restarts: _Optional[int] = ..., notices: _Optional[_Iterable[str]] = ..., overrides: _Optional[_Mapping[str, str]] = ..., findings: _Optional[_Iterable[_Union[Finding, _Mapping]]] = ..., host: _Optional[str] = ..., serves_metrics: _Optional[bool] = ..., data_places: _Optional[_Iterable[_Union[DataPlace, _Mapping]]] = ..., raised_alarms: _Optional[_Iterable[_Union[_common_pb2.RaisedAlarm, _Mapping]]] = ...) -> None: ...
 
 class DataPlace(_message.Message):
     __slots__ = ("kind", "address", "host", "original", "synchronous_standbys", "other_standbys")

@@ -23,6 +23,7 @@ class ArbiterCore:
         node_name: of this node.
         rows: its status, itself first.
         fail: stops the node.
+        alarm_names: the names of the alarms in its own row.
     """
 
     def __init__(
@@ -31,7 +32,9 @@ class ArbiterCore:
         node_name: str,
         rows: Callable[[], list[NodeStatus]],
         fail: Callable[[BaseException], None],
+        alarm_names: Callable[[], tuple[str, ...]] = tuple,
     ) -> None:
+        self.alarm_names = alarm_names
         self._identity = (cluster_id, node_name)
         self._rows = rows
         self._fail = fail

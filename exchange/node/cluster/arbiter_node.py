@@ -97,7 +97,11 @@ class ArbiterNode:
             self._register = register
             self.members = NodeList(self.config, self._endpoint, register.read, self._alarms.set)
             core = ArbiterCore(
-                self.config.cluster_id, self.config.node_name, self._rows, self._on_fault
+                self.config.cluster_id,
+                self.config.node_name,
+                self._rows,
+                self._on_fault,
+                lambda: self._alarms.names,
             )
             credentials = NodeCredentials(self.config)
             self._server = NodeApiServer(

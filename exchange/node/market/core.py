@@ -460,6 +460,10 @@ class MarketCore:
         """Raise NotServing unless this node takes commands now."""
         self.leadership.refuse_commands()
 
+    def alarm_names(self) -> tuple[str, ...]:
+        """The names of this node's alarms, in the order of the texts in its status."""
+        return self.alarms.names
+
     def mirror_alarm(self) -> str:
         """Why this shard still waits for what it missed during an outage, or ""."""
         return self._gates.copy.alarm()

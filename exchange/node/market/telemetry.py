@@ -13,6 +13,7 @@ from prometheus_client import REGISTRY, CollectorRegistry
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 from prometheus_client.registry import Collector
 
+from exchange.alarms.table import node_alarm
 from exchange.config.node_config import NodeConfig
 from exchange.files.disk_forecast import DiskForecast
 from exchange.node.market.alarms import Alarms
@@ -165,9 +166,13 @@ class _NodeCollector(Collector):
 
     def collect(self) -> Iterator[Metric]:
         raised = GaugeMetricFamily("exchange_alarm", "1 = raised", labels=["alarm"])
+        severities = GaugeMetricFamily(
+            "exchange_alarm_severity", "1 = raised", labels=["alarm", "severity"]
+        )
         for name in self._alarms.names:
             raised.add_metric([name], 1)
-        yield from (*self._collector.collect(), raised, *REGISTRY.collect())
+            severities.add_metric([name, node_alarm(name).severity], 1)
+        yield from (*self._collector.collect(), raised, severities, *REGISTRY.collect())
 
 
 async def serve_node_metrics(

@@ -12,6 +12,7 @@ import math
 from collections.abc import AsyncIterator, Iterator, Sequence
 from typing import cast
 
+from exchange.alarms.raised import raised_by_node
 from exchange.api.v1 import cluster_service_pb2 as pb
 from exchange.engine.capture import SnapshotBytes
 from exchange.errors import ClientFault
@@ -47,6 +48,7 @@ class ClusterServicer(MaintenanceServicer):
     async def GetStatus(self, request: pb.GetStatusRequest, call: Call) -> pb.GetStatusResponse:
         """The nodes, this one first."""
         nodes = [_node(status) for status in self._core.status()]
+        _describe_alarms(nodes, self._core.alarm_names())
         if resumed_ns := self._core.resumed_ns():
             nodes[0].resume_time.FromNanoseconds(resumed_ns)
         if scrubbed_s := self._core.scrubbed_s():
@@ -151,6 +153,14 @@ class ClusterServicer(MaintenanceServicer):
         )
 
 
+def _describe_alarms(nodes: Sequence[pb.NodeStatus], own_names: Sequence[str]) -> None:
+    """Of another node, this one only knows that it has no link to it."""
+    for own in nodes[:1]:
+        own.raised_alarms.extend(map(raised_by_node, own_names, own.alarms))
+    for peer in nodes[1:]:
+        peer.raised_alarms.extend(raised_by_node("no-link", text) for text in peer.alarms)
+
+
 def _redact(node: pb.NodeStatus) -> None:
     """Hide the host's details, and figures that count hidden and dark orders."""
     node.open_orders = node.pid = node.disk_free_bytes = 0
@@ -164,6 +174,7 @@ def _redact(node: pb.NodeStatus) -> None:
     node.order_path_reason = node.host = ""
     node.serves_metrics = node.lacks_native_engine = False
     node.backup_places.clear()
+    node.ClearField("raised_alarms")
     if node.alarms:
         node.alarms[:] = ["an alarm is raised; staff credentials show it"]
 

@@ -13,6 +13,7 @@ from collections.abc import Callable, Sequence
 from itertools import groupby
 from operator import itemgetter
 
+from exchange.alarms.raised import alarms_of_service
 from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.config.installed_services import service_names
 from exchange.errors import invalid
@@ -118,6 +119,10 @@ class RuntimeServicer:
         if allows(call.principal, Permission.VENUE_READ):
             response.services.extend(found)
             response.absent.extend(self.absent())
+            for service in (*response.services, *response.absent):
+                reports = alarms_of_service(service, found)
+                service.ClearField("raised_alarms")
+                service.raised_alarms.extend(reports)
             response.consumers.update(consumer_positions(self._core.directory.records))
         else:
             for one in found:

@@ -11,6 +11,7 @@ from prometheus_client import PROCESS_COLLECTOR, CollectorRegistry
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.registry import Collector
 
+from exchange.alarms.table import service_alarm
 from exchange.feeds.readers.lag import lag_events
 from exchange.rpc.scrape import serve_metrics
 from exchange.services.runtime.context import ProcessResources
@@ -51,6 +52,9 @@ class HostCollector(Collector):
         lag = GaugeMetricFamily("lockstep_service_lag_events", "Events not yet read", labels=by)
         restarts = CounterMetricFamily("lockstep_service_restarts", "Failures", labels=by)
         alarms = GaugeMetricFamily("lockstep_service_alarm", "1 = raised", labels=[*by, "alarm"])
+        severities = GaugeMetricFamily(
+            "lockstep_service_alarm_severity", "1 = raised", labels=[*by, "alarm", "severity"]
+        )
         free = GaugeMetricFamily("lockstep_service_disk_free_bytes", "Free disk", labels=by)
         days = GaugeMetricFamily("lockstep_service_disk_days_left", "Until it is full", labels=by)
         records = self._shared.reference.directory.records
@@ -63,13 +67,14 @@ class HostCollector(Collector):
             restarts.add_metric([name], status.restarts)
             for alarm in runner.context.alarms:
                 alarms.add_metric([name, alarm], 1)
+                severities.add_metric([name, alarm, service_alarm(name, alarm).severity], 1)
             if status.HasField("seq"):
                 lag.add_metric([name], lag_events(records, status.seq, link.latest.last_seq))
             for one in runner.context.metrics.collect():
                 family = own.setdefault(one.name, Metric(one.name, one.documentation, one.type))
                 for sample in one.samples:
                     family.add_sample(sample.name, sample.labels | {"service": name}, sample.value)
-        yield from (healthy, lag, restarts, alarms, free, days, *own.values())
+        yield from (healthy, lag, restarts, alarms, severities, free, days, *own.values())
         yield from PROCESS_COLLECTOR.collect()
 
     def is_ready(self) -> bool:

@@ -9,6 +9,7 @@ from contextlib import suppress
 from typing import Any
 
 from exchange import __version__
+from exchange.alarms.raised import raised_by_service
 from exchange.api.v1.runtime_service_pb2 import Finding, ServiceStatus
 from exchange.cancellation import TaskGroup, cancel_until_done
 from exchange.client import ClientError
@@ -100,13 +101,15 @@ class ServiceRunner:
         if ctx.durability and ctx.durability.finding:
             findings.append(ctx.durability.finding)
         findings += self._service.review(ctx) if self._service.review else ()
+        alarms = {name: text[:ALARM_CHARS_MAX] for name, text in ctx.alarms.items()}
         return ServiceStatus(
             name=self.name,
             state=ctx.state,
             healthy=ctx.state in {"running", "standby"} and not ctx.alarms,
             endpoints=ctx.endpoints,
             seq=seq,
-            alarms=[text[:ALARM_CHARS_MAX] for text in ctx.alarms.values()],
+            alarms=alarms.values(),
+            raised_alarms=raised_by_service(self.name, alarms),
             notices=[
                 text[:ALARM_CHARS_MAX] for text in (*self._link_notices(), *ctx.notices.current())
             ],
