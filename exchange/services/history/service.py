@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import AsyncIterator, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -18,6 +19,7 @@ from exchange.model.store.namespaces import ADJUSTMENTS
 from exchange.rpc.call import Call
 from exchange.services.runtime import Context, Permission, Position, Service, require
 from exchange.services.runtime.folding.starting import is_pruned
+from exchange.services.runtime.history.backfill import other_copies
 from exchange.services.runtime.history.files import NAME, PUBLIC_TABLES, TABLES, Store, open_store
 from exchange.services.runtime.shard import LONG_PAGE_MS
 
@@ -32,6 +34,7 @@ FRESH_POLL_S = 0.05
 FRESH_S = 5.0
 """How long a reader waits for the newest events to be written."""
 
+OTHER_START_S = 30.0
 NAMES_PER_PAGE = 5000
 PART_BYTES = 1 << 20
 
@@ -78,17 +81,39 @@ class HistoryServicer:
         ctx.cleanup.push_async_callback(self._flush_at_stop, writer)
         await self._persist(writer.flush)  # the last segment's tables may be missing
         self._is_of_this_history.set()
-        if await is_pruned(ctx, MarketImage(writer.market.seq, writer.market.ts_ns)):
+        if await self._is_nowhere(MarketImage(writer.market.seq, writer.market.ts_ns)):
             engine, _ = await ctx.snapshot()
             await self._persist(writer.skip_to, await asyncio.to_thread(MarketImage.of, engine))
             del engine
         ctx.alarm("gap", ctx.rewinds.gap_alarm(ctx.home, writer.gap_seq))
-        ctx.ready()
+        ready_seq = await self._seq_of_others()
+        if writer.market.seq >= ready_seq:
+            ctx.ready()
         ctx.spawn(self._keep_flushing(writer))
         start = Position(writer.market.seq, writer.market.ts_ns)
         async for page in ctx.events(start, linger_ms=LINGER_MS):
             if page.batches:
                 await self._persist(writer.add, page.batches)
+            if page.position.seq >= ready_seq:
+                ctx.ready()
+
+    async def _is_nowhere(self, image: MarketImage) -> bool:
+        """Whether the next events are lost. A copy that is starting too may yet offer them."""
+        ctx, deadline = self._ctx, time.monotonic() + OTHER_START_S
+        while True:
+            copies = await other_copies(ctx.reader, ctx.instance)
+            if not await is_pruned(ctx, image):
+                return False
+            if time.monotonic() > deadline or all(copy.state != "starting" for copy in copies):
+                return True
+            await asyncio.sleep(RETRY_S)
+
+    async def _seq_of_others(self) -> int:
+        """How far the running copies are. Until this one is as far, readers should ask them."""
+        ctx = self._ctx
+        copies = await other_copies(ctx.reader, ctx.instance)
+        furthest = max((copy.seq for copy in copies if copy.state == "running"), default=0)
+        return min(furthest, ctx.home.directory_position.seq)
 
     async def _rewind(self) -> None:
         from exchange.services.history.rewind import set_aside_after, stored_position

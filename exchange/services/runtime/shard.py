@@ -294,11 +294,12 @@ class Shard(Clients):
     ) -> AsyncGenerator[Page, None]:
         start, outage = cursor.position, None
         try:
-            if self._service != "history":
-                async with aclosing(stored_pages(self.reader, start, kinds, self.forks)) as pages:
-                    async for page in pages:
-                        cursor.position = page.position
-                        yield page
+            own = self._link.instance if self._service == "history" else ""
+            stored = stored_pages(self.reader, start, kinds, self.forks, own_instance=own)
+            async with aclosing(stored) as pages:
+                async for page in pages:
+                    cursor.position = page.position
+                    yield page
         except ClientError as error:
             outage = error
         if cursor.position != start:

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Sequence
+from contextlib import aclosing
 from itertools import groupby, takewhile
 
+from exchange.api.v1.history_service_pb2_grpc import HistoryServiceStub
+from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 from exchange.client import AsyncClient, ClientError
+from exchange.client.calls.service import Api
 from exchange.client.feeds.events import Page, Position
 from exchange.model.batches.event_scan import Kinds
 from exchange.model.store.histories import Fork, fork_of
@@ -16,15 +20,51 @@ PAGE_EVENTS = 10_000
 
 
 async def stored_pages(
-    client: AsyncClient, after: Position, kinds: Kinds | None, forks: Sequence[Fork] = ()
+    client: AsyncClient,
+    after: Position,
+    kinds: Kinds | None,
+    forks: Sequence[Fork] = (),
+    *,
+    own_instance: str = "",
 ) -> AsyncGenerator[Page, None]:
-    """Pages after a position, as far as the history has them without a gap or a lost event."""
-    try:
-        api = await history_api(client)
-    except ClientError:
-        if any(one.name == "history" for one in await client.services()):
-            raise  # it will be back
-        return
+    """Pages after a position, as far as a history has them without a gap or a lost event.
+
+    They come from the first running copy that has any. A copy that reads gives its `own_instance`.
+    """
+    if not own_instance:
+        try:
+            await history_api(client)
+        except ClientError:
+            if await other_copies(client):
+                raise  # it will be back
+            return
+    outage, has_read = None, False
+    for copy in await other_copies(client, own_instance):
+        if copy.state != "running" or "grpc" not in copy.endpoints:
+            continue
+        api = client.redirected([copy.endpoints["grpc"]], "history").api(HistoryServiceStub)
+        try:
+            async with aclosing(_pages_of(api, after, kinds, forks)) as pages:
+                async for page in pages:
+                    has_read = True
+                    yield page
+        except ClientError as error:
+            outage = error
+        if has_read:
+            return
+    if outage:
+        raise outage
+
+
+async def other_copies(client: AsyncClient, own_instance: str = "") -> list[ServiceStatus]:
+    """The listed copies of the history service, in any state."""
+    listed = await client.services()
+    return [copy for copy in listed if copy.name == "history" and copy.instance != own_instance]
+
+
+async def _pages_of(
+    api: Api, after: Position, kinds: Kinds | None, forks: Sequence[Fork]
+) -> AsyncGenerator[Page, None]:
     from exchange.services.runtime.history.archive import HistoryArchive, NotStored
 
     loop = asyncio.get_running_loop()

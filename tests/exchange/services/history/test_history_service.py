@@ -103,6 +103,25 @@ async def test_after_pruning_a_service_starts_from_history_or_a_snapshot(tmp_pat
         assert (found.day.volume, found.quote.ask_qty, found.quote.last_qty) == (volume, 5, 4)
 
 
+async def test_a_host_with_an_empty_disk_gets_pruned_history_from_another(tmp_path):
+    async with venue(tmp_path, "history") as v:
+        await trade(v)
+        await eventually(lambda: listed(v.admin, "trades"))
+        await v.caught_up()
+        log = v.node.core.feeds.history
+        await log.settle()
+        await log.forget_some(log.last_seq)
+        assert log.first_seq > 20
+        rebuilt = await v.start_services("history", "marketdata", config={"data_dir": "rebuilt"})
+        await v.stop("history")
+        assert all(status.healthy for status in rebuilt.statuses())
+        assert (await v.admin.statistics("ABC"))[0].day.volume == "4"
+        await rebuilt.stop()
+    first, second = (LocalFiles(tmp_path / name / "history") for name in ("services", "rebuilt"))
+    (name,) = first.names("trades")
+    assert second.read(name) == first.read(name)
+
+
 @pytest.mark.timeout(600)
 @pytest.mark.skipif(real_flow.recording() is None, reason="ob-analytics is not installed")
 @pytest.mark.parametrize(
