@@ -12,6 +12,7 @@ import os
 import re
 import secrets
 import struct
+import sys
 from collections.abc import Mapping
 from enum import Enum, auto
 from pathlib import Path
@@ -89,6 +90,12 @@ def is_missing_table(error: BaseException) -> bool:
     return getattr(getattr(error, "orig", error), "sqlstate", "") == _UNDEFINED_TABLE
 
 
+def buffered_in(path: Path) -> int:
+    """`CommitCount.buffered` of a service that is not running; 0 without its file."""
+    content = path.read_bytes() if path.exists() else b""
+    return int.from_bytes(content[_BUFFERED_AT:_FILE_BYTES], sys.byteorder)
+
+
 class CommitCount:
     """Counts a service's database commits inside and outside it, to detect a rollback.
 
@@ -152,7 +159,8 @@ class CommitCount:
         ahead = [one for one in self._elsewhere(reported) if is_lacking(one)]
         if self._writer.store_moves and (saved.commits or is_new):
             self.require_newest(db, reported)
-            ahead = []
+            # A clone replaces nothing, but it lacks what its original has committed since.
+            ahead = [one for one in ahead if one.writer == saved.writer != self._writer.name]
         elif self._writer.store_moves:
             self.moves = 1 + max([rows.get(self._moves_row, 0), *(x.moves for x in ahead)])
             _put(db, self._moves_row, self.moves)

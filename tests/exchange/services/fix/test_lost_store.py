@@ -10,6 +10,8 @@ from cli.local.ports import free_port
 from exchange.api.v1.fix_service_pb2 import ResetFixSessionRequest
 from exchange.services.fix import buffered_store
 from exchange.services.runtime.hosting import runner
+from exchange.services.runtime.state import commit_reports
+from exchange.services.runtime.state.commit_reports import reported_counts
 from tests.exchange.services.fix.rig import Trader, gateway_process
 from tests.exchange.services.runtime.test_lost_commits import has_noticed
 from tests.service_rig import venue
@@ -170,3 +172,19 @@ async def test_a_further_gateway_replaces_none(tmp_path, is_clone):
         second = await v.start_services("fix", config={"data_dir": "second"})
         await v.restart("fix")
         assert all(host.runners["fix"].status().healthy for host in (v.host, second))
+
+
+async def test_a_clone_reuses_no_number_that_its_original_has_sent_since(tmp_path, monkeypatch):
+    monkeypatch.setattr(commit_reports, "PERIOD_S", 0.02)
+    async with venue(tmp_path, "fix") as v:
+        trader = Trader(v.endpoints["fix"], await v.api_key("alice"))
+        await (await trader.logon()).logout()
+        await v.stop("fix")
+        shutil.copytree(tmp_path / "services", tmp_path / "clone")
+        await v.restart("fix")
+        await (await trader.logon()).logout()
+        count, records = v.context("fix").stores[0].commits, v.context("fix").records
+        await eventually(lambda: count.report in reported_counts(records, "fix").values())
+        clone = await v.start_services("fix", config={"data_dir": "clone"})
+        trader.address = clone.endpoints["fix"]
+        await must_reset(trader)
