@@ -13,14 +13,18 @@ from pathlib import Path
 
 import psycopg
 import pytest
+import tomli_w
 
 from cli.local.ports import free_ports
+from exchange.rpc.access.sealed_secrets import create_key_file
 from exchange.services.runtime.definition import load_service
+from tests.compatibility.visitor import visit
 from tests.conformance.judges import program
 from tests.conformance.postgres import postgres
 from tests.conformance.seaweed import seaweed
 from tests.conformance.test_deployment import DEPLOY, objects, render
 from tests.e2e.test_backup import offline
+from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.fix.rig import Trader
 from tests.service_rig import venue
 from tests.waiting import until
@@ -57,6 +61,29 @@ async def test_a_shared_database_is_dumped_once_and_restored_from_s3(tmp_path):
 
         s3.client().delete_object(Bucket=s3.bucket, Key="monday/shards/0/events")
         assert "missing" in offline("venue", "verify", *place, code=5)
+
+
+async def test_a_top_level_database_is_backed_up_and_a_drill_gets_its_own(tmp_path):
+    new, key = tmp_path / "data", tmp_path / "node/personal.key"
+    with postgres() as url:
+        async with venue(tmp_path) as rig:
+            create_key_file(key)
+            config = {"database": url, "personal_data_key_file": str(key)}
+            await rig.start_services("audit", "fix", config=config | {"data_dir": "node/services"})
+            public_keys = await exctl(rig, "audit", "key")
+        (tmp_path / "node/services.toml").write_text(tomli_w.dumps(config))
+        backup = offline("venue", "backup", tmp_path / "night", "--data", tmp_path / "node")
+        assert len(backup["databases"]) == 1
+        drill = "venue", "restore", tmp_path / "night", "--data", new, "--port", 0, "--drill"
+        assert "database of its own" in offline(*drill, code=1)
+        with psycopg.connect(url, autocommit=True) as db:
+            db.execute("CREATE DATABASE drill")
+        other = url.removesuffix("postgres") + "drill"
+        offline(*drill, "--database", other)
+        assert url not in (text := (new / "services.toml").read_text())
+        assert tomllib.loads(text)["database"] == other
+        with visit(tmp_path, {"flags": ""}, "--single --port 0") as v:
+            assert v.exctl("audit key") == json.loads(public_keys)
 
 
 async def test_fix_learns_of_a_restore_that_another_process_loaded(tmp_path):

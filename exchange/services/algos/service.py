@@ -37,4 +37,5 @@ SERVICE = Service(
     spans=True,
     extra="sql",
     needs=("sqlalchemy", "alembic"),
+    schema="exchange.services.algos.archive",
 )

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import secrets
 import time
+from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import msgspec
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
@@ -16,7 +18,12 @@ from exchange.schedule.moments import show_moment
 from exchange.services.audit.heads import PublicKey, Signatures, SignedTreeHead
 from exchange.services.audit.merkle import MerkleFrontier
 from exchange.services.audit.token import Pkcs11Token
-from storage.durable import PRIVATE, make_directory, new_file
+from storage.durable import PRIVATE, make_directory, write_durably
+
+if TYPE_CHECKING:
+    import sqlalchemy as sa
+
+KEY_FILE = "signing-keys.json"
 
 
 class _KeyFile(msgspec.Struct):
@@ -34,14 +41,25 @@ class Keyring:
     """Holds and rotates the keys that sign the audit trail's tree heads.
 
     One file has all public keys and the newest private ones. `rotate` makes the first.
+    With `content`, the keys are those and not the file's.
+
+    Attributes:
+        place: where the keys are kept, for messages.
     """
 
-    def __init__(self, path: Path, pkcs11: str = "") -> None:
-        self.path, self._pkcs11 = path, pkcs11
-        try:
-            self._keys = decode_stored(str(path), path.read_bytes(), _KeyFile)
-        except FileNotFoundError:
-            self._keys = _KeyFile()
+    def __init__(self, path: Path, pkcs11: str = "", content: bytes | None = None) -> None:
+        self.path, self._pkcs11, self.place = path, pkcs11, str(path)
+        self._keys = _KeyFile()
+        if content is None:
+            with suppress(FileNotFoundError):
+                self._keys = decode_stored(str(path), path.read_bytes(), _KeyFile)
+        elif content:
+            self._keys = decode_stored("the audit keys in the database", content, _KeyFile)
+
+    @property
+    def content(self) -> bytes:
+        """The stored form, with the private keys."""
+        return msgspec.json.encode(self._keys)
 
     @property
     def public(self) -> list[PublicKey]:
@@ -53,7 +71,17 @@ class Keyring:
         """Whether there is no key yet, or none in the configured token."""
         return not self.public or bool(self._pkcs11 and not self._keys.token_label)
 
-    def rotate(self, size: int, request_id: str = "") -> None:
+    def succeeds(self, other: Keyring) -> bool:
+        """Whether this chain continues another with further keys."""
+        count = len(other.public)
+        return len(self.public) > count and self.public[:count] == other.public
+
+    def write_file(self, content: bytes) -> None:
+        """Replace the key file."""
+        make_directory(self.path.parent, 0o700)
+        write_durably(self.path, content, PRIVATE)
+
+    def rotate(self, size: int, request_id: str = "", db: sa.Connection | None = None) -> None:
         """Sign with new keys from this tree size on, and forget the old private keys."""
         if request_id and request_id == self._keys.request_id:
             return
@@ -69,10 +97,12 @@ class Keyring:
         if self.public:
             key = replace(key, endorsement=self.sign_message(key.message))
         new.public = [*self.public, key]
-        make_directory(self.path.parent, 0o700)
-        with new_file(self.path, PRIVATE) as file:
-            file.write(msgspec.json.encode(new))
+        self._store(msgspec.json.encode(new), db)
         self._keys = new
+
+    def _store(self, content: bytes, db: sa.Connection | None) -> None:
+        """Keep new keys. `db` is the transaction that first signs with them."""
+        self.write_file(content)
 
     def head(self, tree: MerkleFrontier, segment: str = "", first: int = 0) -> SignedTreeHead:
         """Sign the tree as it is now."""

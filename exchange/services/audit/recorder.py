@@ -22,16 +22,18 @@ from exchange.rpc.access.access_log import numbers_in
 from exchange.services.audit import merkle, proofs
 from exchange.services.audit.access_records import Access
 from exchange.services.audit.blocks import AuditBlock
+from exchange.services.audit.cold import MOVED
 from exchange.services.audit.forks import fork_event
-from exchange.services.audit.heads import NotAuthentic, SignedTreeHead
+from exchange.services.audit.heads import NotAuthentic, PublicKey, SignedTreeHead
 from exchange.services.audit.schema import SEGMENTS
+from exchange.services.audit.shared_keyring import SharedKeyring
 from exchange.services.audit.trail import TrailReader, TrailWriter
 from exchange.services.runtime import Context, Position
 from exchange.services.runtime.cold.objects import ColdUnavailable
 from exchange.services.runtime.shard import LONG_PAGE_MS, Diverged
 from exchange.services.runtime.state.rewinding import Rewind
 from exchange.services.runtime.state.store import Store
-from exchange.services.runtime.state.store_errors import BEHIND
+from exchange.services.runtime.state.store_errors import BEHIND, StoreUnavailable
 from exchange.services.runtime.state.store_rewind import RewindResult
 from storage.durable import make_directory, new_file
 
@@ -139,11 +141,27 @@ class AuditRecorder:
 
         await asyncio.shield(self._ctx.spawn(commit()))
 
-    def segment_lines(self, head: SignedTreeHead) -> Iterator[bytes]:
-        """The records under a head, as a segment file. Blocks."""
+    async def rotate(self, request_id: str) -> None:
+        """Change the signing keys."""
+        await self.write(partial(self.writer.rotate, request_id=request_id))
+        async with self._writing:
+            if isinstance(self.writer.keyring, SharedKeyring) and not self._is_broken:
+                await asyncio.to_thread(self.writer.keyring.refresh_file)
+
+    async def public_keys(self) -> list[PublicKey]:
+        """The chain of keys, without one whose rotation may yet be lost."""
+        async with self._writing:
+            if self._is_broken:
+                raise StoreUnavailable("the last write to the audit trail failed")
+            return self.writer.keyring.public
+
+    def segment_lines(
+        self, head: SignedTreeHead, keys: list[PublicKey] | None = None
+    ) -> Iterator[bytes]:
+        """The records under a head, as a segment file; by default with all keys. Blocks."""
         trail = TrailReader(self.store.engine)
         peaks = merkle.peaks(trail.subtree, 0, head.first)
-        segment = proofs.SegmentHeader(head, self.writer.keyring.public, peaks)
+        segment = proofs.SegmentHeader(head, keys or self.writer.keyring.public, peaks)
         yield from segment.lines(trail.checked_blocks(head))
 
     async def write_segments(self) -> None:
@@ -151,12 +169,25 @@ class AuditRecorder:
         async with self._sealing:
             for row in await self.store.rows(SEGMENTS.select().filter_by(is_written=False)):
                 head = decode_stored("a row of audit_segments", row.head, SignedTreeHead)
-                await asyncio.to_thread(self._write_segment, head)
+                await asyncio.to_thread(self._write_segment, head, await self.public_keys())
                 done = SEGMENTS.update().filter_by(first=head.first).values(is_written=True)
                 await self.store.execute(done)
 
-    def _write_segment(self, head: SignedTreeHead) -> None:
-        path, keys = self._folder / head.segment, self.writer.keyring.public
+    async def _restore_segments(self) -> None:
+        """Write the files that another host, or a lost disk, has had. Cold storage has the old."""
+        written = SEGMENTS.select().filter_by(is_written=True).order_by(SEGMENTS.c.first.desc())
+        for row in await self.store.rows(written):
+            head = decode_stored("a row of audit_segments", row.head, SignedTreeHead)
+            if head.first < self.store.marks.get(MOVED, 0):
+                return
+            if not (self._folder / head.segment).exists():
+                keys = await self.public_keys()
+                counts = {key.key_id: count for count, key in enumerate(keys, 1)}
+                keys_then = keys[: counts.get(head.key_id)]  # as in the first file
+                await asyncio.to_thread(self._write_segment, head, keys_then)
+
+    def _write_segment(self, head: SignedTreeHead, keys: list[PublicKey]) -> None:
+        path = self._folder / head.segment
         head.verify(keys)
         if path.exists():
             with path.open("rb") as file:
@@ -165,7 +196,7 @@ class AuditRecorder:
             return
         make_directory(self._folder)
         with new_file(path, 0o400) as new:
-            new.writelines(self.segment_lines(head))
+            new.writelines(self.segment_lines(head, keys))
             new.seek(0)
             proofs.verify(new, keys)
 
@@ -227,10 +258,14 @@ class AuditRecorder:
             await self.flush()
 
     async def _keep_sealing(self) -> None:
+        may_lack_files = self.store.is_shared and not self._ctx.config.segments_dir
         while True:
             await self.flush()
             try:
                 await self.write_segments()
+                if may_lack_files:
+                    await self._restore_segments()
+                    may_lack_files = False
                 self._ctx.alarm("segment", "")
             except (OSError, NotAuthentic, ColdUnavailable) as error:
                 self._ctx.alarm("segment", f"cannot write a sealed segment: {error}")

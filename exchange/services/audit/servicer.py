@@ -7,7 +7,6 @@ import math
 from base64 import b64encode
 from collections.abc import AsyncIterator, Iterator
 from contextlib import contextmanager
-from functools import partial
 from typing import Any
 
 from msgspec.structs import replace
@@ -69,14 +68,14 @@ class AuditServicer:
     async def GetAuditKeys(
         self, request: pb.GetAuditKeysRequest, call: Call
     ) -> pb.GetAuditKeysResponse:
-        return pb.GetAuditKeysResponse(document=to_json(KeyList(self._keyring.public)))
+        keys = KeyList(await self._recorder.public_keys())
+        return pb.GetAuditKeysResponse(document=to_json(keys))
 
     async def RotateAuditKey(
         self, request: pb.RotateAuditKeyRequest, call: Call
     ) -> pb.RotateAuditKeyResponse:
         """Change the signing keys."""
-        recorder = self._recorder
-        await recorder.write(partial(recorder.writer.rotate, request_id=request.request_id))
+        await self._recorder.rotate(request.request_id)
         key_id = self._keyring.public[-1].key_id
         self._ctx.audit("action", call.principal, "RotateAuditKey", key_id)
         return pb.RotateAuditKeyResponse(key_id=key_id)
@@ -93,7 +92,7 @@ class AuditServicer:
             path = await asyncio.to_thread(
                 merkle.consistency_proof, trail.subtree, since, head.size
             )
-        checkpoint = AuditCheckpoint(head, self._keyring.public, since, path)
+        checkpoint = AuditCheckpoint(head, await self._recorder.public_keys(), since, path)
         return pb.GetAuditHeadResponse(document=to_json(checkpoint))
 
     async def GetTradeReceipt(
@@ -136,7 +135,7 @@ class AuditServicer:
             lost = await asyncio.to_thread(_lost_at, trail, head, shown[-1]) if shown else None
         if not records:
             raise _no_trade(trade_id)
-        return Receipt(records, head, self._keyring.public, lost)
+        return Receipt(records, head, await self._recorder.public_keys(), lost)
 
     async def SealAuditSegment(
         self, request: pb.SealAuditSegmentRequest, call: Call
@@ -170,7 +169,7 @@ class AuditServicer:
     ) -> AsyncIterator[pb.ReadAuditTrailResponse]:
         """Everything, as one segment."""
         _, head = await self._newest()
-        lines = self._recorder.segment_lines(head)
+        lines = self._recorder.segment_lines(head, await self._recorder.public_keys())
         with _reporting_damage(self._ctx):
             while line := await asyncio.to_thread(next, lines, b""):
                 for at in range(0, len(line), PART_BYTES):

@@ -76,9 +76,9 @@ class TrailWriter:
         state = db.scalar(TIP.select())
         if state is None:
             if keyring.public and keyring.public[-1].from_size:
-                raise NotAuthentic(f"the trail that {keyring.path} signed is missing; restore it")
+                raise NotAuthentic(f"the trail that {keyring.place} signed is missing; restore it")
             if keyring.needs_rotation:
-                keyring.rotate(0)
+                keyring.rotate(0, db=db)
             state = msgspec.json.encode(TrailTip(keyring.head(merkle.MerkleFrontier())))
             db.execute(TIP.insert().values(state=state))
         self.tip = decode_stored("a row of audit_tip", state, TrailTip)
@@ -91,8 +91,8 @@ class TrailWriter:
                 raise NotAuthentic("the tree does not match its head")
         except NotAuthentic as error:
             raise NotAuthentic(
-                f"the stored trail fails verification with {keyring.path}: {error}. "
-                "Restore both from a backup"
+                f"the stored trail fails verification with {keyring.place}: {error}. "
+                "Copy the key file from the host that last ran audit, or restore both from a backup"
             ) from error
         if keyring.needs_rotation:
             self.rotate(db, "")
@@ -133,7 +133,7 @@ class TrailWriter:
 
     def rotate(self, db: sa.Connection, request_id: str) -> None:
         """Change keys and sign the head with the new ones."""
-        self.keyring.rotate(self._tree.size, request_id)
+        self.keyring.rotate(self._tree.size, request_id, db)
         self._save(db)
 
     def _save(self, db: sa.Connection) -> None:

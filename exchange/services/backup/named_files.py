@@ -31,8 +31,8 @@ class NamedFile(NamedTuple):
         if not self.setting.endswith("personal_data_key_file"):
             return self.path
         return (
-            f"{self.path}. KEEP A COPY: identity and funding cannot read their restored stores "
-            "or start until this setting names the key"
+            f"{self.path}. KEEP A COPY: identity and funding, and audit on PostgreSQL, cannot read "
+            "their restored stores or start until this setting names the key"
         )
 
     def left_out(self) -> BackupItem:

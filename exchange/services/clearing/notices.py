@@ -60,13 +60,15 @@ class NoticeQueues:
             self.channels.setdefault(one.member, []).extend(filter(None, (one.email, one.webhook)))
         if smtp.security == "none" and not is_loopback(smtp.host):
             raise OperatorFault(f"clearing.smtp.security must be starttls or tls for {smtp.host}")
-        self._webhooks = Webhooks(ctx, self._secrets) if self._secrets else None
+        self._webhooks: Webhooks | None = None
         # Waiting for a dead mail server must not take the threads that the services share.
         self._mailers = ThreadPoolExecutor(MAIL_THREADS, "mail")
         ctx.cleanup.callback(self._mailers.shutdown, wait=False, cancel_futures=True)
 
     def start(self, keeper: Bookkeeper) -> None:
-        """Deliver until the service stops."""
+        """Deliver until the service stops. Hold the lease: copies may share the queue."""
+        if self._secrets:
+            self._webhooks = Webhooks(self._ctx, self._secrets)
         for number, channel in enumerate(
             sorted({c for own in self.channels.values() for c in own})
         ):

@@ -73,4 +73,5 @@ SERVICE = Service(
     extra="clearing",
     needs=("sqlalchemy", "alembic", "aiohttp", "lxml", "typst", "exchange_calendars"),
     review=review,
+    schema="exchange.services.clearing.books.tables",
 )

@@ -21,4 +21,5 @@ SERVICE = Service(
     spans=True,
     extra="sql",
     needs=("sqlalchemy", "alembic"),
+    schema="exchange.services.consolidator.history",
 )

@@ -10,6 +10,7 @@ from exchange.model.venue.editions import DEFAULTS, keys_of_table
 from exchange.model.venue.findings import Finding, some_of
 from exchange.services.fix.config import RESTORED_FILE, Config
 from exchange.services.runtime import Context, Service
+from exchange.services.runtime.moving.source import MovingStore
 from exchange.services.runtime.state.store_errors import BEHIND
 from storage.durable import fsync_directory
 
@@ -53,7 +54,7 @@ async def run(ctx: Context[Config]) -> None:
             fsync_directory(ctx.data_dir)
         gateway = FixGateway(ctx, store)
         for shard in ctx.shards:
-            watch = RestoreWatch(ctx, shard, store)
+            watch = RestoreWatch(ctx, shard, store, database)
             await shard.if_up(watch.check())
             ctx.spawn(watch.run())
         listener = ctx.listen(ctx.config.listen, usual_port=9878)
@@ -64,6 +65,13 @@ async def run(ctx: Context[Config]) -> None:
         ctx.publish("fix", ctx.address_of(listener))
         ctx.ready()
         await gateway.acceptor.serve(listener)
+
+
+def before_move(moving: MovingStore) -> None:
+    """Prepare the store for `exchange service move-stores`."""
+    from exchange.services.fix.moving import settle_for_move
+
+    settle_for_move(moving)
 
 
 def review(ctx: Context[Config]) -> Iterator[Finding]:
@@ -100,4 +108,6 @@ SERVICE = Service(
     rereads_config=True,
     review=review,
     store_moves=True,
+    schema="exchange.services.fix.store",
+    before_move=before_move,
 )

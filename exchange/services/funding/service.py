@@ -93,4 +93,5 @@ SERVICE = Service(
     extra="web,sql",
     needs=("aiohttp", "alembic", "segno", "sqlalchemy"),
     review=review,
+    schema="exchange.services.funding.schema",
 )

@@ -113,4 +113,5 @@ SERVICE = Service(
     ),
     rereads_config=True,
     review=review,
+    schema="exchange.services.identity.schema",
 )

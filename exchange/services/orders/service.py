@@ -49,4 +49,5 @@ SERVICE = Service(
     rebuilds=True,
     extra="sql",
     needs=("sqlalchemy", "alembic"),
+    schema="exchange.services.orders.schema",
 )

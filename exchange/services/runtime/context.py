@@ -46,7 +46,7 @@ from exchange.services.runtime.settings import ProcessPlan
 from exchange.services.runtime.shard import Clients, Diverged, Shard
 from exchange.services.runtime.state.checkpoint import read_checkpoint, write_checkpoint
 from exchange.services.runtime.state.rebuilding import SUFFIX, set_aside
-from exchange.services.runtime.state.rewinding import OperatorNotices, Rewinds
+from exchange.services.runtime.state.rewinding import NOTICES_FILE, OperatorNotices, Rewinds
 from exchange.services.runtime.state.store_errors import LOST_AT
 
 if TYPE_CHECKING:
@@ -122,7 +122,8 @@ class Context(Clients, Generic[C]):
         self.announcements: list[str] = []
         self.alarms: dict[str, str] = {}
         self.durability: DurabilityCheck | None = None
-        self.notices = OperatorNotices(self.data_dir / "notices.json")
+        self.notices = OperatorNotices(self.data_dir / NOTICES_FILE)
+        self._noticed = asyncio.Event()
         service, self.instance = shared.plan.services[name], shared.link.instance
         self.rewinds = Rewinds(name, service, self.instance, self.shards, self.notice)
         placement = shared.plan.placement
@@ -203,6 +204,7 @@ class Context(Clients, Generic[C]):
         """Show a text in `exctl status` for a week. The service stays healthy."""
         self.log.warning("notice: %s", text)
         await asyncio.to_thread(self.notices.add, redact(text))
+        self._noticed.set()
 
     def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Run a task that ends with the service, and whose exception restarts the service."""
@@ -270,12 +272,11 @@ class Context(Clients, Generic[C]):
 
         `rewind` takes it back after a fork or for a rebuild. With None, call `rewind_store`.
         """
-        from sqlalchemy import URL
-
-        from exchange.services.runtime.state.store import Store
+        from exchange.services.runtime.state.shared_notices import keep_sharing
+        from exchange.services.runtime.state.store import Store, sqlite_url
         from exchange.services.runtime.state.store_rewind import start_over
 
-        default = URL.create("sqlite", database=str(self.data_dir / "store.sqlite"))
+        default = sqlite_url(self.data_dir / "store.sqlite")
         store = Store(
             self.name,
             url or default,
@@ -286,6 +287,8 @@ class Context(Clients, Generic[C]):
         self.cleanup.push_async_callback(store.close)
         await store.migrate(migrations)
         await self._count_commits(store)
+        if store.is_shared:
+            self.spawn(keep_sharing(store, self.notices, self._noticed))
         if rewind == "start over":
             rewind = partial(start_over, self.name, is_own=not url)
         if callable(rewind):
@@ -447,7 +450,7 @@ class Context(Clients, Generic[C]):
             self.spawn(commit_reports.watch_moves(self.records, self.name, store, count))
         if store.engine.dialect.name != "sqlite":  # before a standby gets the lease
             self.cleanup.push_async_callback(commit_reports.report, client, count)
-        if store.engine.dialect.name == "postgresql" and not writer.is_derived:
+        if store.is_shared and not writer.is_derived:
             self.durability = DurabilityCheck(store)
             await self.durability.examine()
             self.spawn(self.durability.keep_examining())

@@ -43,6 +43,8 @@ class Service:
         review: takes a Context and gives what `exctl doctor` should list about its configuration.
         keeps_originals: although it `rebuilds`, its store also has data that no event gives back.
         store_moves: although it takes no lease, a copy of its store replaces the original.
+        schema: the module with its store's MIGRATIONS, for `exchange service move-stores`.
+        before_move: takes a MovingStore, and adds what the service keeps beside the store.
     """
 
     run: Callable[[Any], Coroutine[Any, Any, None]]
@@ -61,6 +63,8 @@ class Service:
     review: Callable[[Any], Iterable[Finding]] | None = None
     keeps_originals: bool = False
     store_moves: bool = False
+    schema: str = ""
+    before_move: Callable[[Any], None] | None = None
 
     @property
     def has_database(self) -> bool:

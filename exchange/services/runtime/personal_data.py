@@ -9,20 +9,29 @@ from __future__ import annotations
 import base64
 import hashlib
 import hmac
+from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 from weakref import WeakKeyDictionary
 
 import sqlalchemy as sa
+from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESSIV
 
 from exchange.errors import OperatorFault
 from exchange.files.text import read_secret
 from exchange.services.runtime import Context, Position
+from exchange.services.runtime.settings import Settings
 from exchange.services.runtime.state.store import Store
 
 KEY_MARK, PURGE_MARK = "personal_key", "personal_purge"
 KEY_CHARS_MIN = 32
 ROWS_AT_ONCE = 1000
+_ID_BYTES = 8
+_UNKNOWN_KEY = (
+    "encrypted under a key that is not configured; "
+    "name its file in personal_data_key_file or former_personal_data_key_file"
+)
 
 
 class _Key:
@@ -48,6 +57,36 @@ class _Key:
         if isinstance(value, str):
             return self._cipher.decrypt(base64.b64decode(value), None).decode()
         return self._cipher.decrypt(value, None)
+
+
+class Sealer:
+    """Encrypts a secret under the configured personal-data key, and opens it under either key.
+
+    It raises OperatorFault for a key file that cannot be used.
+    """
+
+    def __init__(self, settings: Settings, path: Callable[[str], Path]) -> None:
+        self._new = _read_key(path, settings.personal_data_key_file)
+        self._former = _read_key(path, settings.former_personal_data_key_file)
+
+    def seal(self, secret: bytes) -> bytes:
+        """The key's id, then the ciphertext."""
+        if not self._new.id:
+            raise OperatorFault("secrets go into a database only with personal_data_key_file")
+        return self._new.id.to_bytes(_ID_BYTES) + bytes(self._new.encrypt(secret))
+
+    def open(self, sealed: bytes, what: str) -> bytes:
+        """The reverse of `seal`; empty content stays empty."""
+        if not sealed:
+            return b""
+        keys = {key.id: key for key in (self._former, self._new) if key.id}
+        key = keys.get(int.from_bytes(sealed[:_ID_BYTES]))
+        if key is None:
+            raise OperatorFault(f"{what} are {_UNKNOWN_KEY}")
+        try:
+            return bytes(key.decrypt(sealed[_ID_BYTES:]))
+        except InvalidTag:
+            raise OperatorFault(f"{what} are damaged in the database; restore it") from None
 
 
 _KEYS: WeakKeyDictionary[sa.Dialect, _Key] = WeakKeyDictionary()
@@ -84,14 +123,11 @@ async def protect(ctx: Context[Any], store: Store, tables: sa.MetaData) -> None:
 
     Raises OperatorFault, and changes nothing, if its present key is not configured.
     """
-    new = _read_key(ctx, ctx.settings.personal_data_key_file)
-    former = _read_key(ctx, ctx.settings.former_personal_data_key_file)
+    new = _read_key(ctx.path, ctx.settings.personal_data_key_file)
+    former = _read_key(ctx.path, ctx.settings.former_personal_data_key_file)
     old = {key.id: key for key in (_Key(), former, new)}.get(store.marks.get(KEY_MARK, 0))
     if old is None:
-        raise OperatorFault(
-            f"the personal data of {store.name} is encrypted under a key that is not configured; "
-            "name its file in personal_data_key_file or former_personal_data_key_file"
-        )
+        raise OperatorFault(f"the personal data of {store.name} is {_UNKNOWN_KEY}")
 
     def convert(db: sa.Connection) -> dict[int, Position]:
         for table in tables.tables.values():
@@ -113,8 +149,8 @@ def fingerprint(store: Store, value: bytes) -> str:
     return hashlib.sha256(_KEYS[store.engine.dialect].encrypt(value)).hexdigest()
 
 
-def _read_key(ctx: Context[Any], file: str) -> _Key:
-    secret = file and read_secret(ctx.path(file))
+def _read_key(path: Callable[[str], Path], file: str) -> _Key:
+    secret = file and read_secret(path(file))
     if file and len(secret) < KEY_CHARS_MIN:
         raise OperatorFault(f"the key in {file} is too short; use `exctl encryption keygen`")
     return _Key(secret.encode())

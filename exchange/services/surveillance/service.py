@@ -91,4 +91,5 @@ SERVICE = Service(
     rebuilds=True,
     extra="compliance",
     needs=("sqlalchemy", "alembic", "aiohttp", "pyarrow"),
+    schema="exchange.services.surveillance.schema",
 )

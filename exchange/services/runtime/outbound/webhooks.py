@@ -10,6 +10,7 @@ import re
 import time
 from collections import Counter
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -21,9 +22,16 @@ from alembic.operations import Operations
 from exchange.client.transport.backoff import Backoff
 from exchange.config.address import is_loopback
 from exchange.errors import ClientFault, OperatorFault, Overloaded
+from exchange.files.postgres import is_postgres
 from exchange.redaction import conceal
 from exchange.services.runtime.context import Context
-from exchange.services.runtime.state.store import Store
+from exchange.services.runtime.state.shared_outbox import (
+    QUEUE_FILE,
+    create_outbox,
+    outbox_of,
+    set_queue_aside,
+)
+from exchange.services.runtime.state.store import Store, sqlite_url
 
 SECRET_BYTES_MIN = 16
 BODY_BYTES_MAX = 1 << 20
@@ -116,6 +124,7 @@ def check_url(url: str) -> None:
 class Webhooks:
     """A service's durable queue of webhooks, delivered at least once and in order per URL.
 
+    The queue is in the service's database if that is PostgreSQL; take the lease first.
     URLs must come from the operator: the sender can reach whatever its host can.
 
     Args:
@@ -127,8 +136,14 @@ class Webhooks:
         secrets = {"": secret} if isinstance(secret, str) else secret
         self._signers = {url: Signer(one) for url, one in secrets.items()}
         self._ctx = ctx
-        path = str(ctx.data_dir / "webhooks.sqlite")
-        self._store = Store("webhooks", sa.URL.create("sqlite", database=path))
+        database = getattr(ctx.config, "database", "")
+        if is_postgres(database):
+            timeout_s = ctx.settings.database_timeout_s
+            self._store = Store(ctx.name, database, timeout_s=timeout_s)
+            self._outbox = outbox_of(ctx.name)
+        else:
+            self._store = Store("webhooks", sqlite_url(ctx.data_dir / QUEUE_FILE))
+            self._outbox = OUTBOX
         ctx.cleanup.push_async_callback(self._store.close)
         self._wake: dict[str, asyncio.Event] = {}
         self._queued: Counter[str] = Counter()
@@ -148,14 +163,23 @@ class Webhooks:
         if self._queued[url] >= QUEUE_MAX:
             host = urlsplit(url).hostname
             raise Overloaded("QUEUE_FULL", f"{QUEUE_MAX} webhooks wait for delivery to {host}")
-        insert = OUTBOX.insert().prefix_with("OR IGNORE")
-        added = await self._store.execute(insert.values(url=url, event_id=event_id, body=body))
+        insert = sa.text(
+            f"INSERT INTO {self._outbox.name} (url, event_id, body) "  # noqa: S608 - our name
+            "VALUES (:url, :event_id, :body) ON CONFLICT DO NOTHING"
+        )
+        added = await self._store.execute(insert.bindparams(url=url, event_id=event_id, body=body))
         self._queued[url] += added
         self._notify(url)
 
     async def _open(self) -> None:
-        await self._store.migrate(MIGRATIONS)
-        counts = sa.select(OUTBOX.c.url, sa.func.count()).group_by(OUTBOX.c.url)
+        ctx, outbox = self._ctx, self._outbox
+        if self._store.is_shared:
+            self._store.on_failure = ctx.fail
+            await self._store.write(partial(create_outbox, service=ctx.name, folder=ctx.data_dir))
+            await asyncio.to_thread(set_queue_aside, ctx.data_dir)
+        else:
+            await self._store.migrate(MIGRATIONS)
+        counts = sa.select(outbox.c.url, sa.func.count()).group_by(outbox.c.url)
         for url, count in await self._store.read(lambda db: db.execute(counts).all()):
             self._queued[url] = count
             self._notify(url)
@@ -171,8 +195,8 @@ class Webhooks:
             self._ctx.spawn(self._deliver(url, signer, f"webhook-{len(self._wake)}"))
 
     async def _deliver(self, url: str, signer: Signer, alarm: str) -> None:
-        oldest = OUTBOX.select().where(OUTBOX.c.url == url).order_by(OUTBOX.c.number).limit(1)
-        done = OUTBOX.delete().where(OUTBOX.c.number.in_(oldest.with_only_columns(OUTBOX.c.number)))
+        outbox = self._outbox
+        oldest = outbox.select().filter_by(url=url).order_by(outbox.c.number).limit(1)
         wake, backoff = self._wake[url], Backoff(BACKOFF_S_FIRST, BACKOFF_S_MAX)
         async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(TIMEOUT_S)) as http:
             while True:
@@ -184,7 +208,7 @@ class Webhooks:
                     self._ctx.alarm(alarm, f"webhook to {urlsplit(url).hostname} fails: {why}")
                     await asyncio.sleep(backoff.next_s())
                 else:
-                    await self._store.write(lambda db: db.execute(done))
+                    await self._store.execute(outbox.delete().filter_by(number=row.number))
                     self._queued[url] -= 1
                     self._ctx.alarm(alarm, "")
                     backoff.reset()

@@ -33,7 +33,8 @@ NOTICES = {
     ),
     CommitLoss.EMPTIED: (
         "its database {url} is empty, although the service has stored data before. What follows "
-        "from the log is recovered; for the rest, correct {service}.database or restore a backup"
+        "from the log is recovered; for the rest, correct {service}.database or restore a backup. "
+        "An SQLite store moves with `exchange service move-stores`"
     ),
     CommitLoss.REBUILT: "its database {url} was empty, and is rebuilt from the events",
     CommitLoss.TAKEN_OVER: (

@@ -29,6 +29,25 @@ class DeadlineConnection(psycopg.Connection[Any]):
 
     patience_s = PING_S
 
+    def commit(self) -> None:
+        """Raise OperationalError if the wait for the synchronous standby was cancelled.
+
+        The server reports such a commit as a success with a warning, but a failover may lose it.
+        """
+        warnings: list[str] = []
+
+        def on_notice(notice: psycopg.errors.Diagnostic) -> None:
+            if notice.source_function == "SyncRepWaitForLSN":
+                warnings.append(notice.message_primary or "")
+
+        self.add_notice_handler(on_notice)
+        try:
+            super().commit()
+        finally:
+            self.remove_notice_handler(on_notice)
+        if warnings:
+            raise psycopg.OperationalError(f"no standby has confirmed the commit: {warnings[0]}")
+
     def wait(self, gen: Generator[Any, Any, T], *args: Any, **options: Any) -> T:
         """Every exchange with the server passes through here."""
         try:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -22,6 +23,7 @@ from storage.durable import write_durably
 
 NOTICE_S = 7 * 86_400
 NOTICES_MAX = 10
+NOTICES_FILE = "notices.json"
 
 Notice = Callable[[str], Awaitable[None]]
 KnownForks = Mapping[int, int]
@@ -72,7 +74,7 @@ class OperatorNotices:
     """A file of a service's newest notices to operators, which are shown until they expire."""
 
     def __init__(self, path: Path) -> None:
-        self._path = path
+        self._path, self._changing = path, threading.Lock()
         self._dated: list[tuple[float, str]] = []
         with suppress(FileNotFoundError, msgspec.DecodeError):  # they are in the log file too
             self._dated = msgspec.json.decode(path.read_bytes(), type=list[tuple[float, str]])
@@ -83,9 +85,20 @@ class OperatorNotices:
 
     def add(self, text: str) -> None:
         """Store one, or renew it, so that repeats push out no other. Blocks."""
-        others = (one for one in self._dated if one[1] != text)
-        self._dated = [*others, (time.time(), text)][-NOTICES_MAX:]
-        write_durably(self._path, msgspec.json.encode(self._dated))
+        with self._changing:
+            others = (one for one in self._dated if one[1] != text)
+            self._dated = [*others, (time.time(), text)][-NOTICES_MAX:]
+            write_durably(self._path, msgspec.json.encode(self._dated))
+
+    def merge(self, content: bytes) -> bytes:
+        """Also show the notices in another host's file. Returns a file with all; empty for none."""
+        others: list[tuple[float, str]] = []
+        with suppress(msgspec.DecodeError):
+            others = msgspec.json.decode(content, type=list[tuple[float, str]])
+        with self._changing:
+            newest = {text: at for at, text in sorted([*others, *self._dated])}
+            self._dated = sorted((at, text) for text, at in newest.items())[-NOTICES_MAX:]
+            return msgspec.json.encode(self._dated) if self._dated else b""
 
     def remove(self, text: str) -> None:
         """Withdraw one that no longer holds. Blocks."""

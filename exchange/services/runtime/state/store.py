@@ -8,6 +8,7 @@ import zlib
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from pathlib import Path
 from typing import Any, TypeVar
 
 import sqlalchemy as sa
@@ -22,6 +23,8 @@ from exchange.files.extras import install_hint
 from exchange.model.versions.stored_format import check_format
 from exchange.redaction import conceal
 from exchange.services.runtime.state.commit_count import CommitCount, CommitLoss, WriterCommits
+from exchange.services.runtime.state.moved_files import move_id_of
+from exchange.services.runtime.state.shared_files import FILES
 from exchange.services.runtime.state.store_errors import (
     BEHIND,
     LOST_AT,
@@ -85,6 +88,7 @@ class Store:
         self._timeout_s = timeout_s
         self._writing_since: float | None = None
         self._writes: int | None = None
+        self._is_in_doubt = False
         self._stored_writes = sa.select(STATE.c.seq).filter_by(service=f"{name}!writes")
         self._readers = ThreadPoolExecutor(READERS, f"{name}-reader")
         self._on_stored = on_stored or {0: lambda _: None}
@@ -95,6 +99,11 @@ class Store:
     def position(self) -> Position:
         """Up to where the results of the process's own cluster are stored."""
         return self.positions[0]
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether it is on PostgreSQL, where it outlives this host and has `shared_files`."""
+        return self.engine.dialect.name == "postgresql"
 
     @property
     def writing_s(self) -> float:
@@ -113,6 +122,12 @@ class Store:
         try:
             self.positions = await asyncio.get_running_loop().run_in_executor(self._writer, run)
         except sa.exc.DatabaseError as error:
+            is_not_sqlite = getattr(error.orig, "sqlite_errorname", "") == "SQLITE_NOTADB"
+            if is_not_sqlite and move_id_of(Path(self.engine.url.database or "")):
+                raise CannotOpenStore(
+                    f"the {self.name} store has moved to PostgreSQL; set `database`, or repeat "
+                    "`exchange service move-stores` if that did not finish"
+                ) from error
             raise CannotOpenStore(f"cannot open {self.engine.url}: {error.orig}") from error
 
     async def extend(self, additions: Sequence[Migration]) -> None:
@@ -165,7 +180,9 @@ class Store:
                     if self.commits:
                         self.commits.require(db, commits)
                 self._require_writes(db, writes)
-                return work(db)
+                result = work(db)
+            self._require_certainty()
+            return result
 
         try:
             return await asyncio.get_running_loop().run_in_executor(self._readers, run)
@@ -191,7 +208,7 @@ class Store:
         reached = {0: position} if isinstance(position, Position) else dict(position or {})
 
         def run() -> T:
-            self._writing_since = time.monotonic()
+            self._writing_since, is_committing = time.monotonic(), False
             try:
                 with self.engine.begin() as db:
                     self.allow(db, 1)
@@ -207,8 +224,16 @@ class Store:
                     for shard, to in reached.items():
                         self._advance(db, shard, to)
                     result = work(db)
+                    is_committing = not only_reads
+            except sa.exc.OperationalError:
+                self._is_in_doubt |= is_committing and self.is_shared
+                raise
             finally:
                 self._writing_since = None
+            if self.commits and not only_reads:  # the standby has all earlier commits too
+                self._is_in_doubt = False
+            elif only_reads:
+                self._require_certainty()
             self.positions |= reached
             self._writes = writes
             if self.commits and not only_reads:
@@ -226,6 +251,22 @@ class Store:
         for shard, to in reached.items():
             self._on_stored[shard](to)
         return result
+
+    async def write_uncounted(self, work: Callable[[sa.Connection], T]) -> T:
+        """Run a transaction beside the ordered writes, for data whose loss is no alarm.
+
+        Its failure raises StoreUnavailable, and does not call `on_failure`.
+        """
+
+        def run() -> T:
+            with self.engine.begin() as db:
+                self.allow(db, 1)
+                return work(db)
+
+        try:
+            return await asyncio.get_running_loop().run_in_executor(self._readers, run)
+        except sa.exc.DatabaseError as error:
+            raise self._unavailable(error) from error
 
     async def move(self, work: Callable[[sa.Connection], Mapping[int, Position]]) -> None:
         """Run a long transaction whose result is the new positions, which may be earlier ones."""
@@ -309,6 +350,11 @@ class Store:
     def _unavailable(self, error: sa.exc.DBAPIError) -> StoreUnavailable:
         return StoreUnavailable(f"the {self.name} database is unavailable: {error.orig}")
 
+    def _require_certainty(self) -> None:
+        """A commit that was cut off may be visible on the primary, and yet on no standby."""
+        if self._is_in_doubt:
+            raise StoreUnavailable(f"the {self.name} database has not confirmed its last commit")
+
     def _require_writes(self, db: sa.Connection, writes: int | None) -> int | None:
         if writes and (db.scalar(self._stored_writes) or 0) < writes:
             raise StoreWentBack(self.name)
@@ -334,8 +380,7 @@ class Store:
             raise OperatorFault(f"another copy of {self.name} writes to {self.engine.url}")
 
     def _migrate(self, db: sa.Connection, migrations: Sequence[Migration]) -> dict[int, Position]:
-        _lock_state(db)
-        STATE.create(db, checkfirst=True)
+        prepare_database(db)
         own, positions = STATE.c.service == self.name, {}
         for shard in self.positions:
             row = db.execute(STATE.select().filter_by(service=self._row_of(shard))).first()
@@ -352,6 +397,19 @@ class Store:
             migration(Operations(MigrationContext.configure(db)))
         db.execute(STATE.update().where(own).values(schema_version=len(migrations)))
         return positions
+
+
+def sqlite_url(path: Path) -> sa.URL:
+    """The URL of an SQLite file, whatever characters its path has."""
+    return sa.URL.create("sqlite", database=str(path))
+
+
+def prepare_database(db: sa.Connection) -> None:
+    """Keep other migrations out until the transaction ends, and create the runtime's tables."""
+    _lock_state(db)
+    STATE.create(db, checkfirst=True)
+    if db.dialect.name == "postgresql":
+        FILES.create(db, checkfirst=True)
 
 
 def _lock_state(db: sa.Connection) -> None:

@@ -45,6 +45,11 @@ def copy_aside(
     return name
 
 
+def live_name(table: str) -> str:
+    """The table from which `copy_aside` made this one; for any other, its own name."""
+    return _ASIDE.sub("", table)
+
+
 def start_over(service: str, db: sa.Connection, rewind: Rewind, *, is_own: bool) -> RewindResult:
     """Set all tables of a service aside. In a shared database their names start with its name."""
     tables = [

@@ -1,0 +1,1 @@
+"""The move of the services' SQLite stores into one PostgreSQL database."""
