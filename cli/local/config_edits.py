@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -16,8 +16,10 @@ from storage.durable import new_file
 
 
 @contextmanager
-def edited(path: Path, target: Path | None = None) -> Iterator[Any]:
-    """Yield the file's tables; the result replaces it, or `target`, only if it is valid."""
+def edited(
+    path: Path, target: Path | None = None, *, check: Callable[[Path], object] = load_config
+) -> Iterator[Any]:
+    """Yield the file's tables; the result replaces it, or `target`, only if it passes `check`."""
     text = read_text(path)
     is_json = text.lstrip().startswith("{")
     document = json.loads(text) if is_json else tomlkit.parse(text)
@@ -28,7 +30,7 @@ def edited(path: Path, target: Path | None = None) -> Iterator[Any]:
     with new_file(target, path.stat().st_mode, partial=draft) as file:
         file.write(text.encode())
         file.flush()
-        load_config(draft)
+        check(draft)
 
 
 def record_key(data: Path, source: str) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import logging
 import sys
+from importlib.util import find_spec
 from pathlib import Path
 
 import click
@@ -15,7 +16,7 @@ from cli.framework.verb import noun
 from cli.local.local_exchange import DEFAULT_DATA, home_endpoint, running
 from cli.local.up.service_process import SERVICES_FILE
 
-service = noun("service", "Services around the cluster: run, list.")
+service = noun("service", "Services around the cluster: run, list, move-stores.")
 
 
 @service.command("list")
@@ -107,5 +108,36 @@ def run_command(
         run = supervise if plan.settings.split or plan.web_processes > 1 else serve
         run(plan, endpoints_file, on_ready, supervised=supervised is not None)
     except (OperatorFault, ClientError) as error:
+        click.echo(f"exchange: {error}", err=True)
+        sys.exit(exit_codes.REFUSED)
+
+
+@service.command("move-stores")
+@click.argument("url")
+@click.option(
+    "--config", type=click.Path(path_type=Path), required=True, help="TOML file of the services."
+)
+@click.option("--data", type=click.Path(path_type=Path), help="Directory of the services' state.")
+@click.option("--join", is_flag=True, help="The database has this venue's other stores already.")
+def move_stores_command(*, url: str, config: Path, data: Path | None, join: bool) -> None:
+    """Move the SQLite stores of stopped services into an empty PostgreSQL database.
+
+    It copies and verifies every row, sets the SQLite files aside, and writes `database` into the
+    configuration. If it is interrupted, run it again.
+
+    \b
+    Examples:
+      exchange service move-stores postgresql://lockstep@db/lockstep --config services.toml
+    """
+    from exchange.errors import OperatorFault
+    from exchange.files.extras import install_hint
+
+    try:
+        if not all(map(find_spec, ("sqlalchemy", "alembic", "psycopg"))):
+            raise OperatorFault(f"moving the stores needs: {install_hint('sql,postgres')}")
+        from cli.recovery.move_stores import move_stores
+
+        move_stores(url, config, data, click.echo, joins=join)
+    except OperatorFault as error:
         click.echo(f"exchange: {error}", err=True)
         sys.exit(exit_codes.REFUSED)
