@@ -21,12 +21,13 @@ from exchange.api.v1.backup_service_pb2_grpc import BackupServiceStub, StoreBack
 from exchange.api.v1.runtime_service_pb2 import ListServicesRequest, ListServicesResponse
 from exchange.client import ClientError
 from exchange.client.cluster_view import ClusterView
+from exchange.files import postgres
 from exchange.node.backup.layout import BackupError
 from exchange.node.backup.venue_layout import VenueBackup, is_outside
 from exchange.services.backup.named_files import named_files
-from exchange.services.backup.stores import BackupItem
+from exchange.services.backup.stores import BackupItem, ServiceStores
 from exchange.services.runtime.definition import load_service, service_names
-from exchange.services.runtime.ipc.directory_lock import directory_id
+from exchange.services.runtime.ipc.directory_lock import directory_id, instance_of
 from storage.durable import make_directory, write_durably
 
 AGENT: Final = "backup"
@@ -76,17 +77,21 @@ class RemoteBackup(NamedTuple):
         # Those that cover all shards read this one too, but have their state at home.
         done = {name for name in service_names() if not is_home and load_service(name).spans}
         skipped = done | STATELESS
+        listed = self.app.drive(lambda: self._services(_primary(view)))
+        standing_by = set[str]()
         for stores in map(configured_stores, self.configs if is_home else ()):
             if not stores.data_dir.is_dir():
                 raise BackupError(f"the services' data_dir {stores.data_dir} does not exist")
-            names = services_with_state(stores)
+            elsewhere = _active_elsewhere(stores, listed)
+            names = [name for name in services_with_state(stores) if name not in elsewhere]
+            standing_by |= elsewhere
+            skipped |= {name for name in names if _is_shared(stores, name)}
             for name in sorted(done.intersection(names) - STATELESS):
                 writer.leave_out(shard, f"{name}: {stores.data_dir / name}; {ONE_COPY}")
             for name in (x for x in names if x not in done):
                 writer.add_service(shard, name, partial(stores.read, [name], writer.dumped))
             writer.add(shard, (one.left_out() for one in named_files(stores)))
             done.update(names)
-        listed = self.app.drive(lambda: self._services(_primary(view)))
         agents = {
             directory_id(one.instance): one.endpoints["grpc"]
             for one in listed.services
@@ -105,7 +110,8 @@ class RemoteBackup(NamedTuple):
         known = {*(one.name for one in (*listed.services, *listed.absent)), *listed.consumers}
         for name in sorted(known - done):
             if name not in STATELESS:
-                why = f"no `{AGENT}` service runs in its process, and --services does not name it"
+                here = "has only its standby" if name in standing_by else "does not name it"
+                why = f"no `{AGENT}` service runs in its process, and --services {here}"
                 writer.miss(shard, name, f"its whole state; {why}")
 
     def _items(self, agent: str, service: str) -> Iterator[BackupItem]:
@@ -176,6 +182,24 @@ class RemoteBackup(NamedTuple):
             if isinstance(message, ClientError):
                 raise message
             yield message
+
+
+def _active_elsewhere(stores: ServiceStores, listed: ListServicesResponse) -> set[str]:
+    """The services that stand by in this directory, while their state is in another one."""
+    try:
+        here = directory_id(instance_of(stores.data_dir))
+    except FileNotFoundError:  # no service has run there yet
+        return set()
+    own = (row for row in listed.services if directory_id(row.instance) == here)
+    return {row.name for row in own if row.state == "standby" and not _is_shared(stores, row.name)}
+
+
+def _is_shared(stores: ServiceStores, service: str) -> bool:
+    """Whether every copy of a service can read all of its state."""
+    has_keys = stores.tables.get("personal_data_key_file") or stores.setting("audit", "key_file")
+    if service == "audit" and not has_keys:  # its signing keys are in the active copy's directory
+        return False
+    return postgres.is_postgres(stores.database(service)) or bool(stores.setting(service, "store"))
 
 
 def _primary(view: ClusterView) -> str:

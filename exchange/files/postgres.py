@@ -19,6 +19,8 @@ from exchange.redaction import conceal, redact
 _TABLES: Final = (
     "SELECT count(*) FROM pg_tables WHERE schemaname NOT IN ('pg_catalog', 'information_schema')"
 )
+_KEEPALIVES: Final = "keepalives_idle=15&keepalives_interval=5&keepalives_count=3"
+"""Without them, a dump waits for two hours after the server's host has gone silent."""
 _HEAD_LINES: Final = 24
 _BLOCK_BYTES: Final = 1 << 16
 _TOO_NEW: Final = b"SET transaction_timeout = 0;\n"
@@ -60,6 +62,8 @@ def libpq_url(url: str) -> str:
 def dump(service: str, url: str) -> Iterator[bytes]:
     """The database of a service, in pg_dump's custom format. Raises StoreError."""
     what = f"dump {service}.database"
+    url, _, query = url.partition("?")
+    url += f"?{_KEEPALIVES}&{query}"  # the URL's own settings come later, and win
     with _running(what, url, "pg_dump", "--format=custom", "--compress=0") as process:
         while process.stdout and (part := process.stdout.read(1 << 20)):
             yield part

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import signal
 import sys
+import threading
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -78,7 +82,8 @@ def backup(
     from cli.recovery.backup_writer import VenueBackupWriter
     from cli.recovery.local_backup import back_up_files
     from cli.recovery.remote_backup import RemoteBackup
-    from exchange.node.backup.location import DATED, expire, writing
+    from exchange.node.backup.attempts import remove_superseded
+    from exchange.node.backup.location import expire
 
     if app.connection.shard:
         raise click.UsageError("this covers all shards; `exctl backup create` backs up one")
@@ -88,24 +93,47 @@ def backup(
         data = DEFAULT_DATA if local.endpoint == app.connection.endpoints else None
     if keep_days and not dated:
         raise click.UsageError("--keep-days goes with --dated")
-    parent, began = place, datetime.now(UTC)
-    if dated:
-        place = f"{place.rstrip('/')}/{began.strftime(DATED)}"
-    with file_errors(), writing(place, s3_endpoint) as target:
+    began = datetime.now(UTC)
+    with file_errors(), _attempt(place, s3_endpoint, dated=dated) as (written, target):
         if data:
             made = back_up_files(data, target)
         else:
             writer = VenueBackupWriter(target, encryption_key)
             made = RemoteBackup(app, writer, services).back_up()
-    _describe(app, place, made)
-    if made.manifest.missing:
+    _describe(app, written, made)
+    if missing := made.manifest.missing:
+        with file_errors():
+            for name in remove_superseded(written, s3_endpoint, missing) if keep_days else ():
+                warn(f"deleted the incomplete backup {name}, which this one replaces")
         sys.exit(exit_codes.NOT_CONFIRMED)
     if data is None or running(data):
-        app.drive(lambda: record_backup(app.connection, data, int(began.timestamp())))
+        app.drive(lambda: record_backup(app.connection, data, int(began.timestamp()), written))
     if keep_days:
         with file_errors():
-            for name in expire(parent, s3_endpoint, began - timedelta(keep_days)):
+            for name in expire(place, s3_endpoint, began - timedelta(keep_days)):
                 warn(f"deleted the expired backup {name}")
+
+
+@contextmanager
+def _attempt(place: str, s3_endpoint: str, *, dated: bool) -> Iterator[tuple[str, Path]]:
+    """Yield the backup's place and the directory to fill. SIGTERM cleans up as Ctrl-C does."""
+    from exchange.node.backup.attempts import remove_abandoned, writing_dated
+    from exchange.node.backup.layout import BackupError
+    from exchange.node.backup.location import writing
+
+    with ExitStack() as stack:
+        if threading.current_thread() is threading.main_thread():
+            former = signal.signal(signal.SIGTERM, signal.default_int_handler)
+            stack.callback(signal.signal, signal.SIGTERM, former)
+        if not dated:
+            yield place, stack.enter_context(writing(place, s3_endpoint))
+            return
+        try:
+            for name in remove_abandoned(place, s3_endpoint):
+                warn(f"deleted the unfinished backup {name}")
+        except (BackupError, OSError) as error:  # a place that forbids deleting still takes backups
+            warn(f"unfinished backups were not deleted: {error}")
+        yield stack.enter_context(writing_dated(place, s3_endpoint))
 
 
 @venue.command("verify", cls=Verb)

@@ -7,6 +7,8 @@ appends or prunes meanwhile.
 
 from __future__ import annotations
 
+import fcntl
+import os
 import shutil
 import time
 from collections.abc import Iterable, Iterator
@@ -134,16 +136,21 @@ def last_index(data: Path) -> int:
         return stores.journal.last_index
 
 
+UNFINISHED = "INCOMPLETE"
+"""A folder that marks a directory while it is being filled."""
+
+
 @contextmanager
 def new_directory(path: Path) -> Iterator[None]:
     """Fill an absent or empty directory; a failure leaves it as it was."""
     layout.refuse_occupied(path)
     existed = path.exists()
     path.mkdir(mode=0o700, parents=True, exist_ok=True)
-    busy = path / "INCOMPLETE"
+    busy = path / UNFINISHED
     busy.mkdir()  # of two commands started at once, one fails here and removes nothing
     try:
-        yield
+        with _locked(busy, fcntl.LOCK_SH):
+            yield
     except BaseException:
         for one in path.iterdir():
             if one.is_file():
@@ -156,6 +163,25 @@ def new_directory(path: Path) -> Iterator[None]:
     busy.rmdir()
     fsync_directory(path)
     fsync_directory(path.absolute().parent)
+
+
+def is_being_filled(path: Path) -> bool:
+    """Whether a process of this host is inside `new_directory` for a path."""
+    try:
+        with _locked(path / UNFINISHED, fcntl.LOCK_EX):
+            return False
+    except (BlockingIOError, FileNotFoundError):  # the latter: it has just finished
+        return True
+
+
+@contextmanager
+def _locked(folder: Path, mode: int) -> Iterator[None]:
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        fcntl.flock(descriptor, mode | fcntl.LOCK_NB)
+        yield
+    finally:
+        os.close(descriptor)
 
 
 @contextmanager

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import logging
 import re
+import secrets
 import shutil
 import tempfile
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
 from typing import Any
 
 from exchange.files.extras import install_hint
-from exchange.node.backup.create import new_directory
+from exchange.node.backup.create import UNFINISHED, new_directory
 from exchange.node.backup.layout import BackupError
 from exchange.node.backup.venue_layout import MANIFEST, is_outside
 from exchange.redaction import redact
@@ -20,21 +23,53 @@ from exchange.redaction import redact
 DATED = "%Y%m%dT%H%M%SZ"
 """The name of a scheduled backup, in UTC."""
 
+log = logging.getLogger("lockstep.backup")
+
+
+class PlaceTaken(BackupError):
+    """Another backup, or something else, is where a new one was to go."""
+
 
 @contextmanager
 def writing(place: str, endpoint: str = "") -> Iterator[Path]:
-    """Yield an empty directory to fill. Its manifest reaches a bucket last."""
+    """Yield an empty directory to fill. Its manifest reaches a bucket last.
+
+    After a failure, what was written is removed.
+    """
     if "://" not in place:
         with new_directory(Path(place)):
             yield Path(place)
         return
-    with _bucket(place, endpoint) as (client, bucket, prefix), tempfile.TemporaryDirectory() as tmp:
-        if client.list_objects_v2(Bucket=bucket, Prefix=prefix, MaxKeys=1)["KeyCount"]:
-            raise BackupError(f"{place} is not empty; choose a new prefix. Nothing was changed.")
-        yield Path(tmp)
-        names = [str(path.relative_to(tmp)) for path in Path(tmp).rglob("*") if path.is_file()]
-        for name in sorted(names, key=MANIFEST.__eq__):
-            client.upload_file(f"{tmp}/{name}", bucket, prefix + name)
+    with (
+        open_bucket(place, endpoint) as (client, bucket, prefix),
+        tempfile.TemporaryDirectory() as tmp,
+    ):
+        # Each writer marks the prefix before it looks, so of two that start at once one sees both.
+        mark = f"{prefix}{UNFINISHED}/{secrets.token_hex(8)}"
+        written = [mark]
+        try:
+            client.put_object(Bucket=bucket, Key=mark, Body=b"")
+            if client.list_objects_v2(Bucket=bucket, Prefix=prefix, MaxKeys=2)["KeyCount"] > 1:
+                raise PlaceTaken(f"{place} is not empty; choose a new prefix. Nothing was changed.")
+            yield Path(tmp)
+            names = [str(path.relative_to(tmp)) for path in Path(tmp).rglob("*") if path.is_file()]
+            for name in sorted(names, key=MANIFEST.__eq__):
+                written.append(prefix + name)
+                client.upload_file(f"{tmp}/{name}", bucket, prefix + name)
+            written = [mark]
+        finally:
+            _remove(client, bucket, written[::-1])
+
+
+def _remove(client: Any, bucket: str, keys: Sequence[str]) -> None:
+    """A bucket that refuses deletions, or has gone away, must not hide the backup's outcome."""
+    from botocore import exceptions  # noqa: PLC0415 - optional
+
+    try:
+        for key in keys:
+            client.delete_object(Bucket=bucket, Key=key)
+    except (exceptions.BotoCoreError, exceptions.ClientError) as error:
+        log.warning("s3://%s/%s could not be removed: %s", bucket, keys[-1], redact(str(error)))
 
 
 @contextmanager
@@ -46,9 +81,8 @@ def reading(place: str, endpoint: str = "") -> Iterator[Path]:
         yield Path(place)
         return
     with tempfile.TemporaryDirectory() as tmp:
-        with _bucket(place, endpoint) as (client, bucket, prefix):
-            pages = client.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=prefix)
-            keys = [one["Key"] for page in pages for one in page.get("Contents", ())]
+        with open_bucket(place, endpoint) as (client, bucket, prefix):
+            keys = keys_under(client, bucket, prefix)
             # Without a manifest this may be the parent of many backups.
             for key in keys if prefix + MANIFEST in keys else ():
                 if not key.endswith("/") and not is_outside(name := key.removeprefix(prefix)):
@@ -57,36 +91,58 @@ def reading(place: str, endpoint: str = "") -> Iterator[Path]:
         yield Path(tmp)
 
 
+def keys_under(client: Any, bucket: str, prefix: str) -> list[str]:
+    """All keys that start with a prefix."""
+    pages = client.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=prefix)
+    return [entry["Key"] for page in pages for entry in page.get("Contents", ())]
+
+
 def expire(parent: str, endpoint: str, before: datetime) -> list[str]:
     """Delete the dated backups under `parent` from before a UTC time; returns their names.
 
-    Anything without a manifest is left alone. That goes last, so an interrupted run is finished.
+    Anything without a manifest is left alone.
     """
+    backups = dated_entries(parent, endpoint).items()
+    due = [name for name, entries in backups if MANIFEST in entries and name < f"{before:{DATED}}"]
+    delete_dated(parent, endpoint, due)
+    return due
 
-    def is_due(name: str) -> bool:
-        return bool(re.fullmatch(r"\d{8}T\d{6}Z", name)) and name < before.strftime(DATED)
 
-    if "://" not in parent:
-        folders = (one.parent for one in Path(parent).glob(f"*/{MANIFEST}"))
-        due = sorted(one for one in folders if is_due(one.name) and not one.is_symlink())
-        for folder in due:
-            for part in (one for one in folder.iterdir() if one.is_dir()):
-                shutil.rmtree(part)
-            shutil.rmtree(folder)
-        return [one.name for one in due]
-    with _bucket(parent, endpoint) as (client, bucket, prefix):
-        pages = client.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=prefix)
-        keys = (one["Key"] for page in pages for one in page.get("Contents", ()))
-        paths = [key.removeprefix(prefix).partition("/") for key in keys]
-        names = {name for name, _, rest in paths if rest == MANIFEST and is_due(name)}
-        for path in sorted(paths, key=lambda path: path[2] == MANIFEST):
-            if path[0] in names:
-                client.delete_object(Bucket=bucket, Key=prefix + "".join(path))
-        return sorted(names)
+def dated_entries(parent: str, endpoint: str) -> dict[str, set[str]]:
+    """The names of the top-level entries of each dated folder or prefix, oldest first."""
+    if "://" in parent:
+        with open_bucket(parent, endpoint) as (client, bucket, prefix):
+            paths = [key.removeprefix(prefix) for key in keys_under(client, bucket, prefix)]
+    else:
+        entries = (path for path in Path(parent).glob("*/*") if not path.parent.is_symlink())
+        paths = [f"{path.parent.name}/{path.name}" for path in entries]
+    attempts = defaultdict[str, set[str]](set)
+    for name, _, rest in (path.partition("/") for path in sorted(paths)):
+        if re.fullmatch(r"\d{8}T\d{6}Z", name):
+            attempts[name].add(rest.partition("/")[0])
+    return attempts
+
+
+def delete_dated(parent: str, endpoint: str, names: Sequence[str]) -> None:
+    """Delete dated backups. Manifest and marks go last, so an interrupted run is finished later."""
+    for name in names:
+        if "://" in parent:
+            with open_bucket(f"{parent.rstrip('/')}/{name}", endpoint) as (client, bucket, prefix):
+                marks = prefix + MANIFEST, prefix + UNFINISHED
+                keys = keys_under(client, bucket, prefix)
+                for key in sorted(keys, key=lambda key: key.startswith(marks)):
+                    client.delete_object(Bucket=bucket, Key=key)
+            continue
+        with suppress(FileNotFoundError):  # another host is deleting it too
+            for part in Path(parent, name).iterdir():
+                if part.is_dir() and part.name != UNFINISHED:
+                    shutil.rmtree(part)
+            shutil.rmtree(Path(parent, name))
 
 
 @contextmanager
-def _bucket(url: str, endpoint: str) -> Iterator[tuple[Any, str, str]]:
+def open_bucket(url: str, endpoint: str) -> Iterator[tuple[Any, str, str]]:
+    """Yield a client, the bucket and the prefix. Errors of S3 become BackupError."""
     scheme, _, rest = url.partition("://")
     bucket, _, prefix = f"{rest.rstrip('/')}/".partition("/")
     if ":" in bucket and "@" in rest:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import fcntl
-import os
 import secrets
 import socket
 import time
@@ -50,10 +49,16 @@ class DirectoryLock:
                 time.sleep(POLL_S)
             if not path.stat().st_size:
                 file.write(secrets.token_hex(16))
-            file.seek(0)
-            digest = _digest(place_id(data_dir), file.read(), os.fstat(file.fileno()).st_ino)
-            self.instance = f"{socket.gethostname()}-{digest}"
+                file.flush()
+            self.instance = instance_of(data_dir)
             self.close = stack.pop_all().close
+
+
+def instance_of(data_dir: Path) -> str:
+    """The instance name of a directory that services have run in. Raises OSError."""
+    path = data_dir / _FILE
+    digest = _digest(place_id(data_dir), path.read_text(), path.stat().st_ino)
+    return f"{socket.gethostname()}-{digest}"
 
 
 def place_id(data_dir: Path) -> str:
