@@ -171,7 +171,13 @@ class ServiceCalls(ShardRouting):
 
     async def _unary(self, method: Any, request: Any) -> Any:
         key = getattr(request, "request_id", "")
-        return (await self._command(method, request, key, attempt_s=self.timeout_s))[0]
+        if not (self.probes_services and self._service_name):
+            return (await self._command(method, request, key, attempt_s=self.timeout_s))[0]
+        from exchange.client.transport.service_probe import probing  # noqa: PLC0415 - gateways only
+
+        attempts = RetryState(key, asyncio.get_running_loop().time() + self.timeout_s)
+        call = self._command(method, request, key, attempt_s=self.timeout_s, attempts=attempts)
+        return (await probing(call, attempts, lambda: self.line, self._service_name))[0]
 
     async def _stream_once(self, method: Any, request: Any) -> AsyncGenerator[Any, None]:
         await self.connected(RetryState("", asyncio.get_running_loop().time() + self.timeout_s))

@@ -85,6 +85,13 @@ class FixGateway:
 
     def journal(self, user: FixLogin, logon: FixMessage) -> StoredJournal:
         """Open the session, claiming its SenderCompID at first use. Raises LogonRefusedError."""
+        try:
+            return self._open_journal(user, logon)
+        except self.store.outages as error:
+            text = "the gateway's database is unavailable; try again shortly"
+            raise LogonRefusedError(text, silent=not self._always_explains(logon)) from error
+
+    def _open_journal(self, user: FixLogin, logon: FixMessage) -> StoredJournal:
         comp_id = logon[49]
         begin_string = logon[8]
         resets = logon.get(141) == "Y"  # ResetSeqNumFlag
@@ -152,12 +159,15 @@ class FixGateway:
         a report.
         """
         comp_id = logon[49]
-        if logon.get(141) == "Y" or self._ctx.config.of(comp_id).explain_refusals:
+        if self._always_explains(logon):
             return LogonRefusedError(text)
         row = self.store.session(comp_id)
         if row is None or row.next_out == 1:
             return LogonRefusedError(text)
         return LogonRefusedError(f"{comp_id}: {text}", silent=True)
+
+    def _always_explains(self, logon: FixMessage) -> bool:
+        return logon.get(141) == "Y" or bool(self._ctx.config.of(logon[49]).explain_refusals)
 
     def _copied_member(self, logon: FixMessage) -> str:
         """The member whose drop copy a staff Logon asks for. Raises LogonRefusedError."""

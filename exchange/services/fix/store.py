@@ -107,6 +107,7 @@ class SessionStore:
         on_timeout: called once if a call fails slowly, or the database went back. The store is
             then unusable.
         commits: counts the transactions.
+        outages: the errors that mean a failure of the database.
     """
 
     def __init__(
@@ -126,6 +127,7 @@ class SessionStore:
         self._engine = engine
         self._is_sqlite = engine.dialect.name == "sqlite"
         self._operational_error = engine.dialect.loaded_dbapi.OperationalError
+        self.outages = (StoreUnavailable, sa.exc.DBAPIError, self._operational_error)
         self._fsync = fsync
         self._lock = threading.RLock()  # for the connection
         self._written = 0
@@ -233,8 +235,7 @@ class SessionStore:
         try:
             self._save(changes := [journal.change(now_ns) for journal in changed])
         except Exception as error:  # outermost: handed to the journals' connections
-            outages = (StoreUnavailable, sa.exc.DBAPIError, self._operational_error)
-            if len(changed) == 1 or isinstance(error, outages):
+            if len(changed) == 1 or isinstance(error, self.outages):
                 return dict.fromkeys(changed, error)
             return {one: why for each in changed for one, why in self.commit([each]).items()}
         for at, journal in enumerate(changed):

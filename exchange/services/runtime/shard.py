@@ -101,7 +101,9 @@ class Clients:
 
     def _client_for(self, principal: Principal | None) -> AsyncClient:
         delegation = Delegation(self._service, self._lease, principal)
-        return self._link.client.with_routing(routed=self._routed).view(delegation.metadata())
+        client = self._link.client.with_routing(routed=self._routed).view(delegation.metadata())
+        client.probes_services = principal is not None
+        return client
 
 
 class Shard(Clients):

@@ -127,8 +127,9 @@ class SignInServicer:
         user, logins = self._identities.user(name), self._logins
         if user and (origin := ORIGIN.get()):  # name the targeted user in the audited refusal
             ORIGIN.set(origin._replace(principal=_caller(name)))
+        # Before the attempt counts, so that an outage of the database locks nobody out.
+        login = await logins.find(name if user else "", user.uid if user else "")
         with self._attempt(email or name):
-            login = await logins.find(name if user else "", user.uid if user else "")
             matches = await logins.has_password(login, request.password)
             if login is None or not matches or not await logins.use_code(login, request.code):
                 raise invalid_token("wrong user name, password or code; each code works once")

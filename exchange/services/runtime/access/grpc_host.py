@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 import grpc
 from google.protobuf.descriptor import MethodDescriptor, ServiceDescriptor
@@ -25,7 +25,6 @@ from exchange.rpc.access.tls.served_certificates import ServedCertificates
 from exchange.rpc.account_scope import AccountScope
 from exchange.rpc.call import Call, Handler, Policy
 from exchange.rpc.dispatch import Dispatcher
-from exchange.rpc.health_service import HealthService
 from exchange.rpc.metrics import CallMetrics
 from exchange.rpc.reflection_service import ReflectionService
 from exchange.rpc.server_options import LAST_WORDS_S, server_options
@@ -37,8 +36,12 @@ from exchange.services.runtime.access.authentication import (
     Authentication,
     CredentialVerifier,
 )
+from exchange.services.runtime.access.database_health import DatabaseHealth
 from exchange.services.runtime.settings import Settings
 from exchange.services.runtime.shard import Shard
+
+if TYPE_CHECKING:
+    from exchange.services.runtime.state.store import Store
 
 
 class GrpcHostContext(Protocol):
@@ -49,6 +52,7 @@ class GrpcHostContext(Protocol):
     access_log: AccessLog
     auth: Authentication
     home: Shard
+    stores: list[Store]
 
     def fail(self, error: BaseException) -> None:
         """End this run of the service."""
@@ -69,7 +73,7 @@ class GrpcHost(grpc.aio.ServerInterceptor):
         limits = defaults.limits
         callers = CallLimiter(calls_max=limits.calls, caller_calls_max=limits.caller_calls)
         self._certificates = ServedCertificates(tls) if tls.certificate_file else None
-        self._shutdown, self._health = Shutdown(), HealthService(callers)
+        self._shutdown, self._health = Shutdown(), DatabaseHealth(callers, ctx.stores)
         self._server = build_server(server_options(defaults), [self])
         self._dispatcher = Dispatcher(
             verifier.authenticator,

@@ -81,8 +81,9 @@ class OrderHistory:
             raise UnavailableError(Fault("UNAVAILABLE", SERVICE_NOT_RUNNING, NOT_RUNNING))
         if not found.endpoints:  # this waits a moment, and then says what is wrong
             return await self._client.call(request)
-        api = self._client.redirected(found.endpoints).api(OrderHistoryServiceStub)
-        return await getattr(api, rpc_of(request).name)(request)
+        client = self._client.redirected(found.endpoints, NAME)
+        client.probes_services = True
+        return await getattr(client.api(OrderHistoryServiceStub), rpc_of(request).name)(request)
 
     async def pages(self, request: Any) -> AsyncIterator[Any]:
         """All pages of a list. It changes the request's page token."""

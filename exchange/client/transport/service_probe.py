@@ -1,0 +1,71 @@
+"""End a gateway's call to a service early if that service or its database does not answer.
+
+A slow call to a service that works keeps its whole timeout.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeVar
+
+import grpc
+from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
+
+from exchange.cancellation import cancel_until_done
+from exchange.client.errors import Fault
+from exchange.client.transport.retry import RetryState
+from exchange.client.transport.route import HEALTH_CHECK, NodeConnection
+
+T = TypeVar("T")
+
+DATABASE_HEALTH = "lockstep.database"
+"""The name under which a service's health check tests its database."""
+
+PATIENCE_S = 1.0
+PROBE_S = 2.5
+
+
+async def probing(
+    call: Coroutine[Any, Any, T],
+    attempts: RetryState,
+    line: Callable[[], NodeConnection],
+    name: str,
+) -> T:
+    """The result of a call to service `name`, which is probed meanwhile. Raises ClientError."""
+
+    async def until_unavailable() -> Fault:
+        while True:
+            await asyncio.sleep(PATIENCE_S)
+            if fault := await _probe(line(), name):
+                return fault
+
+    calling, watching = asyncio.create_task(call), asyncio.create_task(until_unavailable())
+    try:
+        await asyncio.wait([calling, watching], return_when=asyncio.FIRST_COMPLETED)
+        if calling.done():
+            return calling.result()
+        attempts.may_have_taken_effect |= attempts.sent > 0
+        raise attempts.give_up(watching.result())
+    finally:
+        for task in (calling, watching):
+            cancel_until_done(task)
+            task.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
+
+
+async def _probe(line: NodeConnection, name: str) -> Fault | None:
+    check: Any = line.channel.unary_unary(
+        HEALTH_CHECK, HealthCheckRequest.SerializeToString, HealthCheckResponse.FromString
+    )
+    try:
+        request = HealthCheckRequest(service=DATABASE_HEALTH)
+        answer = await check(request, timeout=PROBE_S, wait_for_ready=True)
+    except grpc.aio.AioRpcError as error:
+        if error.code() not in {grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.UNAVAILABLE}:
+            return None  # it is alive; release 0.4.0 does not know the name
+        message = f"the {name} service does not answer; try again shortly"
+        return Fault("UNAVAILABLE", "SERVICE_NOT_RUNNING", message)
+    if answer.status == HealthCheckResponse.SERVING:
+        return None
+    message = f"the {name} service's database is unavailable; try again shortly"
+    return Fault("UNAVAILABLE", "STORE_UNAVAILABLE", message)
