@@ -118,11 +118,9 @@ async def refusals(rig, *, may_read=False):
 
 async def fix_refusal(rig):
     """The text of the Logout; None if the gateway has closed its port."""
-    try:
-        trader = await Trader(rig.fix, rig.fix_key, "BOB").logon(reset=True)
-    except ConnectionRefusedError:
-        return None
-    return await trader.ended()
+    with pytest.raises(ConnectionRefusedError) as refused:
+        await Trader(rig.fix, rig.fix_key, "BOB").logon(reset=True)
+    return None if refused.value.errno else str(refused.value)
 
 
 def sql(url, *statements):
@@ -153,9 +151,9 @@ async def test_orders_go_on_without_the_database(tmp_path, outage):
                 await_standby("absent")
             logouts, ends_at = [], time.monotonic() + 20  # beyond the timeout of a write
             while time.monotonic() < ends_at:
+                logouts.append(await timed(fix_refusal(rig)))
                 await trade(rig)
                 await refusals(rig, may_read=outage == "without its standby")
-                logouts.append(await timed(fix_refusal(rig)))
             assert logouts[0] or outage != "stopped", logouts  # a slow failure restarts the gateway
             assert all("try again" in text for text in logouts if text is not None), logouts
             if outage == "stopped":
