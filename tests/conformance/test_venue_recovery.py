@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import re
 import shutil
@@ -82,8 +83,12 @@ async def test_a_top_level_database_is_backed_up_and_a_drill_gets_its_own(tmp_pa
         offline(*drill, "--database", other)
         assert url not in (text := (new / "services.toml").read_text())
         assert tomllib.loads(text)["database"] == other
-        with visit(tmp_path, {"flags": ""}, "--single --port 0") as v:
-            assert v.exctl("audit key") == json.loads(public_keys)
+
+        def keys_of_drill():
+            with visit(tmp_path, {"flags": ""}, "--single --port 0") as v:
+                return v.exctl("audit key")
+
+        assert await asyncio.to_thread(keys_of_drill) == json.loads(public_keys)
 
 
 async def test_fix_learns_of_a_restore_that_another_process_loaded(tmp_path):

@@ -67,11 +67,7 @@ class RestoreWatch:
                     await self._save(position)
                 await self._share()
                 problem = ""
-            except (
-                OSError,
-                ClientError,
-                StoreUnavailable,
-            ) as error:  # no reason to end the sessions
+            except (OSError, ClientError, StoreUnavailable) as error:  # the sessions go on
                 problem = f"cannot keep track of the log's position: {error}"
             self._ctx.alarm(self._path.name, problem)
             await asyncio.sleep(LOOK_S)
