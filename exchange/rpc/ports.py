@@ -65,6 +65,11 @@ class NodeStatus(NamedTuple):
     order_path_reason: str = ""
     disk_days_left: float = math.inf
     backup_s: int = 0
+
+
+class HostFacts(NamedTuple):
+    """What `exctl doctor` needs to know of a node's machine, and where the backups are."""
+
     host: str = ""
     serves_metrics: bool = False
     lacks_native_engine: bool = False
@@ -146,6 +151,9 @@ class StatusCore(Protocol):
 
     def resumed_ns(self) -> int:
         """When this node last ran again after a suspension, in Unix time; 0 if it had none."""
+
+    def host_facts(self) -> HostFacts:
+        """For this node's own row."""
 
     def scrubbed_s(self) -> float:
         """When the last scrub of this node's data ended, in Unix time; 0 if none has."""

@@ -8,7 +8,7 @@ from typing import NoReturn, TypeVar
 from exchange.engine.capture import Captured
 from exchange.engine.port import Engine
 from exchange.errors import NotServing
-from exchange.rpc.ports import DigestResult, EventRange, NodeStatus, SnapshotResult
+from exchange.rpc.ports import DigestResult, EventRange, HostFacts, NodeStatus, SnapshotResult
 
 T = TypeVar("T")
 
@@ -35,6 +35,7 @@ class ArbiterCore:
         alarm_names: Callable[[], tuple[str, ...]] = tuple,
     ) -> None:
         self.alarm_names = alarm_names
+        self.host_facts: Callable[[], HostFacts] = HostFacts
         self._identity = (cluster_id, node_name)
         self._rows = rows
         self._fail = fail

@@ -29,7 +29,7 @@ from exchange.node.market.telemetry import VoterCollector, serve_node_metrics
 from exchange.node.process.fail_stop import fail_stop
 from exchange.node_api.server import NodeApiServer
 from exchange.rpc.access.credentials import NodeCredentials
-from exchange.rpc.ports import NodeStatus
+from exchange.rpc.ports import HostFacts, NodeStatus
 from replication.links.port import LinkError
 from replication.links.tls import TlsEndpoint
 from replication.raft.register import RaftRegister
@@ -103,6 +103,7 @@ class ArbiterNode:
                 self._on_fault,
                 lambda: self._alarms.names,
             )
+            core.host_facts = lambda: HostFacts(this_host(), bool(self.config.metrics_listen))
             credentials = NodeCredentials(self.config)
             self._server = NodeApiServer(
                 core, self.config, only_status=True, credentials=credentials
@@ -210,7 +211,5 @@ class ArbiterNode:
             kind="arbiter",
             generation=value.generation,
             memory_bytes=resident_bytes(),
-            host=this_host(),
-            serves_metrics=bool(self.config.metrics_listen),
         )
         return [own]

@@ -64,7 +64,14 @@ from exchange.node.market.unanswered import fail_all, failure_of, nothing, succe
 from exchange.node_api.ouch.connection import RUN
 from exchange.node_api.servicers.cluster.latency_servicer import fairness_of
 from exchange.rpc.access.access_log import with_origin, with_origins
-from exchange.rpc.ports import DigestResult, EventRange, NodeStatus, Orders, SnapshotResult
+from exchange.rpc.ports import (
+    DigestResult,
+    EventRange,
+    HostFacts,
+    NodeStatus,
+    Orders,
+    SnapshotResult,
+)
 from exchange.sequencer.applier import AppliedEntry
 from exchange.sequencer.committer import Committer, CommitterCallbacks
 from exchange.sequencer.latency import Latencies
@@ -136,6 +143,8 @@ class MarketCore:
     """
 
     resumed_ns: Callable[[], int] = int  # after its last suspension; the host sets it
+
+    host_facts: Callable[[], HostFacts] = HostFacts
 
     def __init__(
         self,

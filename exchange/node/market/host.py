@@ -65,7 +65,7 @@ from exchange.rpc.access.access_gaps import GapMarker
 from exchange.rpc.access.access_log import RequestOrigin
 from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.access.principal import Principal
-from exchange.rpc.ports import NodeStatus, SnapshotResult
+from exchange.rpc.ports import HostFacts, NodeStatus, SnapshotResult
 from exchange.sequencer.clock import FOLLOW_NS, BackdatedClock, BentClock, SystemClock
 from exchange.sequencer.ports import PRIMARY, Clock, ReplicatedLog
 from exchange.sequencer.recovery import RecoveryReport
@@ -239,6 +239,7 @@ class MarketHost:
             core.traces = EntryTraces(self._traces)
         self._capacity = CapacityWatch(core, pace, limits.memory_bytes)
         core.scrubbed_s = lambda: self.scrub.finished_s
+        core.host_facts = partial(self._host_facts, core)
         core.resumed_ns = self._suspension.resumed_ns
         core.start()
         self._start_pruner(history)
@@ -367,6 +368,14 @@ class MarketHost:
         )
         self._pruner.start()
 
+    def _host_facts(self, core: MarketCore) -> HostFacts:
+        return HostFacts(
+            host=this_host(),
+            serves_metrics=bool(self.config.metrics_listen),
+            lacks_native_engine=NATIVE not in BUILT_ENGINES,
+            backup_places=backup_places(core.directory.records),
+        )
+
     def _describe(self, core: MarketCore) -> list[NodeStatus]:
         host = self.config.listen_address()[0]
         statistics, why_python = core.statistics, core.why_python_path
@@ -407,10 +416,6 @@ class MarketHost:
             overrides=tuple(self.config.ouch.overrides().items()),
             order_path="python" if why_python else "native",
             order_path_reason=why_python,
-            host=this_host(),
-            serves_metrics=bool(self.config.metrics_listen),
-            lacks_native_engine=NATIVE not in BUILT_ENGINES,
-            backup_places=backup_places(core.directory.records),
         )
         return self._around.describe(own)
 

@@ -23,7 +23,7 @@ from exchange.node_api.servicers.cluster.maintenance import MaintenanceServicer
 from exchange.rpc.access.permissions import Permission, allows
 from exchange.rpc.access.principal import operator_of
 from exchange.rpc.call import Call
-from exchange.rpc.ports import Core, NodeStatus, StatusCore
+from exchange.rpc.ports import Core, HostFacts, NodeStatus, StatusCore
 from exchange.rpc.translate.header import response_header
 
 RANGE_SEQS_MAX = 100_000
@@ -56,6 +56,8 @@ class ClusterServicer(MaintenanceServicer):
         if not allows(call.principal, Permission.VENUE_READ):
             for node in nodes:
                 _redact(node)
+        elif nodes:  # a stopping arbiter has no row
+            _describe_host(nodes[0], self._core.host_facts())
         return pb.GetStatusResponse(
             header=response_header(self._core),
             nodes=nodes,
@@ -161,6 +163,13 @@ def _describe_alarms(nodes: Sequence[pb.NodeStatus], own_names: Sequence[str]) -
         peer.raised_alarms.extend(raised_by_node("no-link", text) for text in peer.alarms)
 
 
+def _describe_host(node: pb.NodeStatus, facts: HostFacts) -> None:
+    node.host, node.serves_metrics = facts.host, facts.serves_metrics
+    node.lacks_native_engine = facts.lacks_native_engine
+    for place, began_s in facts.backup_places:
+        node.backup_places[place].seconds = began_s
+
+
 def _redact(node: pb.NodeStatus) -> None:
     """Hide the host's details, and figures that count hidden and dark orders."""
     node.open_orders = node.pid = node.disk_free_bytes = 0
@@ -171,9 +180,7 @@ def _redact(node: pb.NodeStatus) -> None:
     node.ClearField("backup_time")
     node.ClearField("scrub_time")
     node.ClearField("resume_time")
-    node.order_path_reason = node.host = ""
-    node.serves_metrics = node.lacks_native_engine = False
-    node.backup_places.clear()
+    node.order_path_reason = ""
     node.ClearField("raised_alarms")
     if node.alarms:
         node.alarms[:] = ["an alarm is raised; staff credentials show it"]
@@ -221,14 +228,9 @@ def _node(status: NodeStatus) -> pb.NodeStatus:
         encrypted=status.encrypted,
         order_path=status.order_path,
         order_path_reason=status.order_path_reason,
-        host=status.host,
-        serves_metrics=status.serves_metrics,
-        lacks_native_engine=status.lacks_native_engine,
         overrides={key: json.dumps(value) for key, value in status.overrides},
     )
     node.start_time.FromNanoseconds(status.started_at_ns)
-    for place, began_s in status.backup_places:
-        node.backup_places[place].seconds = began_s
     if status.backup_s:
         node.backup_time.seconds = status.backup_s
     return node
