@@ -21,6 +21,7 @@ from exchange.services.runtime import Service
 from exchange.services.runtime.hosting import process
 from exchange.services.runtime.hosting.host import ServiceHost
 from exchange.services.runtime.hosting.progress import ProgressWatch
+from exchange.services.runtime.hosting.readiness import Readiness
 from exchange.services.runtime.settings import make_plan
 from exchange.services.runtime.state.store_errors import CannotOpenStore
 from exchange.tcp_relay import TcpRelay, read_chunks
@@ -175,9 +176,10 @@ async def test_a_dead_database_and_a_full_disk_stop_no_other_service(tmp_path, m
 
         def run(directory, **services):
             table = {"endpoints": v.endpoint, "data_dir": directory}
-            host = ServiceHost(make_plan(services, table, tmp_path))
+            plan = make_plan(services, table, tmp_path)
+            host, file = ServiceHost(plan), process.EndpointsFile(tmp_path / "endpoints")
             v.cleanup.push_async_callback(host.stop)
-            work = process._run(host, tmp_path / "endpoints", lines.extend, supervised=False)  # noqa: SLF001
+            work = process._run(host, file, Readiness(plan), lines.extend, supervised=False)  # noqa: SLF001
             return host, asyncio.create_task(work)
 
         host, work = run("both", broken=Service(without_database), fine=Service(idle))
