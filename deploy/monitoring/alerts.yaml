@@ -12,7 +12,7 @@ groups:
             unless max by (job) (exchange_takes_commands)
           )
           or (
-            max by (job) (up{job=~"lockstep.*", job!~"lockstep-(postgresql|etcd)"})
+            max by (job) (up{job=~"lockstep.*", job!="lockstep-postgresql"})
             unless on () exchange_takes_commands
           )
         for: 10s
@@ -22,6 +22,16 @@ groups:
           first_action: |-
             Run `exctl status`, and start the node that it names as having the complete log. If no node answers, start them all.
           runbook: docs/venue/monitoring.md#lockstepnoleader
+      - alert: LockstepTwoPrimaries
+        expr: |-
+          count by (job) (exchange_takes_commands == 1) > 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Two nodes of one cluster accept orders"
+          first_action: |-
+            Stop the nodes of one side.
+          runbook: docs/venue/monitoring.md#locksteptwoprimaries
       - alert: LockstepProcessDown
         expr: |-
           up{job=~"lockstep.*"} == 0
@@ -42,7 +52,7 @@ groups:
               >= quantile_over_time(0.9, (count by (job) (up{job=~"lockstep.*"}))[1d:1m])
             )
           )
-          or absent(up{job=~"lockstep.*", job!~"lockstep-(postgresql|etcd)"})
+          or absent(up{job=~"lockstep.*", job!="lockstep-postgresql"})
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -53,7 +63,7 @@ groups:
       - alert: LockstepMoneyMissing
         expr: |-
           lockstep_service_alarm{service="funding", alarm=~"shortfall|lost-payouts"} == 1
-          or lockstep_service_alarm{service="clearing", alarm=~"insolvent|ledger|reconciliation"} == 1
+          or lockstep_service_alarm{service="clearing", alarm=~"insolvent|ledger|reconciliation|default-loss"} == 1
         labels: {severity: critical}
         annotations:
           summary: "Money is missing, or the books disagree"
@@ -63,6 +73,7 @@ groups:
             {{- else if and (eq $labels.service "clearing") (match "^insolvent$" $labels.alarm) }}Find the loss in the balance sheet, and pay in capital to cover it.
             {{- else if and (eq $labels.service "clearing") (match "^ledger$" $labels.alarm) }}Keep a copy of clearing's store, then run `exctl service rebuild clearing`.
             {{- else if and (eq $labels.service "clearing") (match "^reconciliation$" $labels.alarm) }}List the differences with `exctl clearing reconcile`.
+            {{- else if and (eq $labels.service "clearing") (match "^default-loss$" $labels.alarm) }}Get a deposit, or write the loss off with `exctl ledger move`.
             {{- end }}
           runbook: docs/venue/monitoring.md#lockstepmoneymissing
       - alert: LockstepAuditTrailBroken
@@ -203,6 +214,15 @@ groups:
           first_action: |-
             Run `patronictl list` on a database host, and check that a majority of etcd's members run.
           runbook: docs/venue/monitoring.md#lockstepdatabasenoprimary
+      - alert: LockstepEtcdUnreachable
+        expr: |-
+          time() - patroni_dcs_last_seen{job="lockstep-postgresql"} > 30
+        labels: {severity: critical}
+        annotations:
+          summary: "Patroni cannot reach its host's etcd"
+          first_action: |-
+            Read `journalctl -u lockstep-etcd` on that host.
+          runbook: docs/venue/monitoring.md#lockstepetcdunreachable
       - alert: LockstepDatabaseWentBack
         expr: |-
           lockstep_service_alarm{alarm=~"went back"} == 1

@@ -140,6 +140,7 @@ def test_missing_money_and_a_broken_trail_fire_at_the_first_evaluation(check):
         raised("funding", "shortfall", "MoneyMissing"),
         raised("funding", "lost-payouts", "MoneyMissing"),
         raised("clearing", "insolvent", "MoneyMissing"),
+        raised("clearing", "default-loss", "MoneyMissing"),
         raised("audit", "integrity", "AuditTrailBroken"),
         raised("audit", "gap", "AuditTrailBroken", "FeedGap"),
         raised("rewards", "shortfall"),
@@ -182,3 +183,14 @@ def test_patroni_without_a_primary_fires_only_where_it_is_scraped(check):
         case(venue, stopped(patroni(), *"abc"), "DatabaseNoPrimary", "ProcessDown"),
         case(venue, dict.fromkeys(patroni(), GONE), "TargetMissing"),
     )
+
+
+def test_two_primaries_fire_only_within_one_cluster(check):
+    venue = cluster() | cluster("lockstep-s2")
+    check(case(venue, {series("exchange_takes_commands", "n2"): 1}, "TwoPrimaries"))
+
+
+def test_patroni_without_its_etcd_fires(check):
+    seen_at = series("patroni_dcs_last_seen", "b", "lockstep-postgresql")
+    venue = cluster() | patroni() | {seen_at: 600}
+    check(case(venue, {}, "EtcdUnreachable"), case(venue, {seen_at: 1175}))
