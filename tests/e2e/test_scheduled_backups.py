@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import json
+import shutil
 import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -165,6 +166,17 @@ def test_an_upload_that_fails_halfway_is_removed(place, monkeypatch):
 def test_a_slow_attempt_is_not_taken_for_abandoned(tmp_path):
     with new_directory(tmp_path / OLD):
         assert not remove_abandoned(str(tmp_path))
+
+
+def test_only_its_own_host_removes_a_recent_attempt(tmp_path, monkeypatch):
+    name = (datetime.now(UTC) - timedelta(minutes=5)).strftime(DATED)
+    monkeypatch.setenv("LOCKSTEP_HOST", "c")
+    with new_directory(tmp_path / "running"):
+        shutil.copytree(tmp_path / "running", tmp_path / "shared" / name)  # without the lock
+    monkeypatch.setenv("LOCKSTEP_HOST", "b")
+    assert not remove_abandoned(str(tmp_path / "shared"))
+    monkeypatch.setenv("LOCKSTEP_HOST", "c")
+    assert remove_abandoned(str(tmp_path / "shared")) == [name]
 
 
 async def test_stopping_the_unit_removes_the_attempt(tmp_path):

@@ -11,8 +11,7 @@ from pathlib import Path
 
 import msgspec
 
-from exchange.files.hosts import disk_host, this_host
-from exchange.node.backup.create import UNFINISHED, is_being_filled
+from exchange.node.backup.create import UNFINISHED, is_being_filled, was_begun_here
 from exchange.node.backup.layout import BackupError, ManifestEnvelope
 from exchange.node.backup.location import (
     DATED,
@@ -27,7 +26,7 @@ from exchange.node.backup.venue_layout import MANIFEST, VenueManifest
 NAMES_TRIED = 10
 LOCKED_WITHIN = timedelta(minutes=1)
 FINISHED_WITHIN = timedelta(days=1)
-"""Where another host may be writing, an attempt counts as abandoned only after this time."""
+"""Another host's attempt counts as abandoned only after this time: its lock may not show here."""
 
 
 @contextmanager
@@ -51,12 +50,15 @@ def writing_dated(parent: str, endpoint: str = "") -> Iterator[tuple[str, Path]]
 def remove_abandoned(parent: str, endpoint: str = "") -> list[str]:
     """Delete what killed attempts have left under `parent`; returns their names."""
     now, is_folder = datetime.now(UTC), "://" not in parent
-    is_local = is_folder and disk_host(Path(parent)) == this_host()
-    before = (now - (LOCKED_WITHIN if is_local else FINISHED_WITHIN)).strftime(DATED)
+
+    def is_overdue(name: str) -> bool:
+        is_own = is_folder and was_begun_here(Path(parent, name))
+        return name < (now - (LOCKED_WITHIN if is_own else FINISHED_WITHIN)).strftime(DATED)
+
     abandoned = [
         name
         for name, entries in dated_entries(parent, endpoint).items()
-        if name < before and UNFINISHED in entries and MANIFEST not in entries
+        if UNFINISHED in entries and MANIFEST not in entries and is_overdue(name)
         if not (is_folder and is_being_filled(Path(parent, name)))
     ]
     delete_dated(parent, endpoint, abandoned)

@@ -16,8 +16,10 @@ from contextlib import closing, contextmanager, suppress
 from itertools import chain
 from pathlib import Path
 from typing import Final, NamedTuple
+from urllib.parse import quote
 
 from exchange import __version__
+from exchange.files.hosts import this_host
 from exchange.model.wire.codec import decode_entry_head
 from exchange.node.backup import layout
 from exchange.node.backup.layout import BackupError, Manifest, framed, write_part
@@ -150,6 +152,7 @@ def new_directory(path: Path) -> Iterator[None]:
     busy.mkdir()  # of two commands started at once, one fails here and removes nothing
     try:
         with _locked(busy, fcntl.LOCK_SH):
+            _host_mark(path).touch()
             yield
     except BaseException:
         for one in path.iterdir():
@@ -160,9 +163,19 @@ def new_directory(path: Path) -> Iterator[None]:
         if not existed:
             path.rmdir()
         raise
+    _host_mark(path).unlink()
     busy.rmdir()
     fsync_directory(path)
     fsync_directory(path.absolute().parent)
+
+
+def was_begun_here(path: Path) -> bool:
+    """Whether this host has marked a directory as UNFINISHED."""
+    return _host_mark(path).exists()
+
+
+def _host_mark(path: Path) -> Path:
+    return path / UNFINISHED / f"host-{quote(this_host(), safe='')}"
 
 
 def is_being_filled(path: Path) -> bool:
