@@ -12,7 +12,6 @@ from exchange.errors import OperatorFault
 
 _OF_SETTINGS = frozenset(
     {errno.ENOENT, errno.ENOTDIR, errno.EISDIR, errno.EACCES, errno.EPERM, errno.EROFS}
-    | {errno.EADDRINUSE}
 )
 
 
@@ -51,6 +50,18 @@ def require_listeners(addresses: Mapping[str, str]) -> None:
 
 def try_bind(host: str, port: int) -> None:
     """Raise OSError unless this process may listen there now."""
-    with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        probe.bind((host, port))
+    places = socket.getaddrinfo(
+        host or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
+    )
+    absent: list[OSError] = []
+    for family, kind, _, _, address in places:
+        try:
+            with socket.socket(family, kind) as probe:
+                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                probe.bind(address)
+        except OSError as error:
+            if error.errno not in {errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT}:
+                raise
+            absent.append(error)  # such as localhost's ::1 on a host without IPv6
+    if len(absent) == len(places):
+        raise absent[0]

@@ -11,6 +11,7 @@ from typing import Any
 
 from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 from exchange.cancellation import cancel_until_done
+from exchange.config.start_faults import PassingFault
 from exchange.errors import OperatorFault
 from exchange.rpc.access.access_gaps import GapMarker
 from exchange.services.runtime.access.authentication import CredentialVerifier
@@ -177,8 +178,10 @@ async def _until_connected(link: ClusterConnection) -> None:
     while not link.latest.auth_mode:
         is_late = time.monotonic() > warn_at
         refused = [node.problem for node in link.nodes if node.is_refused]
-        if refused and (is_late or len(refused) == len(link.nodes)):
-            raise OperatorFault(
+        all_refuse = len(refused) == len(link.nodes)
+        if refused and (is_late or all_refuse):
+            fault = OperatorFault if all_refuse else PassingFault  # one node may just be behind
+            raise fault(
                 "the cluster refuses the services; set cluster.token_file to the token of an "
                 f"operator or of a user with role service ({refused[0]})"
             )

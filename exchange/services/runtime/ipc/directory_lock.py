@@ -9,6 +9,7 @@ import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+from exchange.config.start_faults import PassingFault
 from exchange.errors import OperatorFault
 from exchange.rpc.access.identities import hash_secret
 from storage.durable import make_directory
@@ -43,7 +44,7 @@ class DirectoryLock:
                     fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
                     break
                 if time.monotonic() > deadline:
-                    raise OperatorFault(
+                    raise PassingFault(
                         f"another service process uses {data_dir}; give another --data"
                     )
                 time.sleep(POLL_S)

@@ -7,14 +7,17 @@ import subprocess
 import sys
 import tempfile
 from contextlib import ExitStack
+from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
 
 from cli.exchange import main
 from cli.local.ports import free_node_ports
-from exchange.config.start_faults import is_configuration_error
+from exchange.config.start_faults import is_configuration_error, try_bind
 from exchange.errors import OperatorFault
+from exchange.services.runtime.hosting import host
+from exchange.services.runtime.ipc import directory_lock
 from exchange.services.runtime.state.store_errors import CannotOpenStore
 from storage.child import child_environment
 from tests.waiting import TIMEOUT_S
@@ -114,8 +117,8 @@ def test_a_taken_port_fails_the_start_before_the_cluster_answers(stack, tmp_path
     port = stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
     text = f'grpc_listen.identity = "127.0.0.1:{port}"'
     code, errors = services(stack, tmp_path, free_node_ports(1)[0], text, "identity").ending()
-    assert (code, "grpc_listen.identity: cannot listen" in errors) == (2, True)
-    assert single_node(stack, tmp_path, port).ending()[0] == 2
+    assert (code, "grpc_listen.identity: cannot listen" in errors) == (1, True)
+    assert single_node(stack, tmp_path, port).ending()[0] == 1  # its holder may be stopping
 
 
 def test_the_socket_survives_an_exec_but_does_not_reach_a_child(tmp_path):
@@ -138,6 +141,7 @@ def test_the_socket_survives_an_exec_but_does_not_reach_a_child(tmp_path):
         (OperatorFault, ValueError(), True),
         (OperatorFault, ConnectionRefusedError(111, "refused"), False),
         (OperatorFault, OSError(99, "the address is not up yet"), False),
+        (OperatorFault, OSError(98, "the port is still taken"), False),
         (OperatorFault, OSError(28, "full"), False),
         (OperatorFault, RuntimeError("of a bucket's library"), False),
         (CannotOpenStore, None, False),
@@ -147,3 +151,37 @@ def test_an_outage_is_no_configuration_error(kind, cause, is_lasting):
     error = kind("cannot start")
     error.__cause__ = cause
     assert is_configuration_error(error) == is_lasting
+
+
+def test_a_predecessors_lock_is_no_configuration_error(stack, tmp_path, monkeypatch):
+    monkeypatch.setattr(directory_lock, "LOCK_S", 0)
+    stack.callback(directory_lock.DirectoryLock(tmp_path).close)
+    with pytest.raises(OperatorFault, match="another service process") as refusal:
+        directory_lock.DirectoryLock(tmp_path)
+    assert not is_configuration_error(refusal.value)
+
+
+@pytest.mark.parametrize("all_refuse", [False, True])
+async def test_a_token_is_wrong_only_if_all_nodes_refuse_it(all_refuse, monkeypatch):
+    monkeypatch.setattr(host, "PATIENCE_S", -1)
+    nodes = [SimpleNamespace(problem="no", is_refused=refuses) for refuses in (True, all_refuse)]
+    link = SimpleNamespace(latest=SimpleNamespace(auth_mode=""), nodes=nodes)
+    with pytest.raises(OperatorFault, match="refuses the services") as refusal:
+        await host._until_connected(link)  # noqa: SLF001
+    assert is_configuration_error(refusal.value) == all_refuse
+
+
+def test_a_name_is_bound_in_the_families_that_it_has(stack, monkeypatch):
+    (port,) = free_node_ports(1)
+    places = [
+        (socket.AF_INET6, socket.SOCK_STREAM, 0, "", ("::1", port, 0, 0)),
+        (socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", port)),
+    ]
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: places)
+    try_bind("localhost", port)
+    try:
+        stack.enter_context(socket.create_server(("::1", port), family=socket.AF_INET6))
+    except OSError:  # this host has no IPv6
+        stack.enter_context(socket.create_server(("127.0.0.1", port)))
+    with pytest.raises(OSError, match="in use"):
+        try_bind("localhost", port)
