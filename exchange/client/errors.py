@@ -120,18 +120,20 @@ class OutcomeUnknownError(ClientError):
     docs/trading/api.md explains how to cancel it definitively.
 
     Attributes:
-        key: `cl_ord_id` of the order command, or `request_id` of the operator's command.
+        key: `cl_ord_id` of the order command, or `request_id` of the operator's command;
+            empty if it has neither.
         keys: the keys of all affected commands, in order; more than one in a session.
         attempts: how often they were sent.
     """
 
     def __init__(self, fault: Fault, key: str, attempts: int, keys: tuple[str, ...] = ()) -> None:
+        advice = "repeat it with the same id" if key else "check before you repeat it"
         super().__init__(
             Fault(
                 fault.code,
                 "OUTCOME_UNKNOWN",
-                f"{key}: sent {attempts} times, not answered ({fault.message}); it may or may not "
-                "have taken effect: repeat it with the same id",
+                f"{key or 'the command'}: sent {attempts} times, not answered ({fault.message}); "
+                f"it may or may not have taken effect: {advice}",
                 fault.is_of_exchange,
                 metadata=fault.metadata,
             )

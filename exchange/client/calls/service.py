@@ -24,7 +24,7 @@ from exchange.client.transport.streams import (
     messages_of,
     read_message,
 )
-from exchange.rpc.catalogue import rpc_of
+from exchange.rpc.catalogue import is_declared, rpc_of
 
 if TYPE_CHECKING:
     from exchange.client.feeds.events import Page, Position
@@ -177,7 +177,12 @@ class ServiceCalls(ShardRouting):
 
         attempts = RetryState(key, asyncio.get_running_loop().time() + self.timeout_s)
         call = self._command(method, request, key, attempt_s=self.timeout_s, attempts=attempts)
-        return (await probing(call, attempts, lambda: self.line, self._service_name))[0]
+        is_read = not is_declared(request) or rpc_of(request).rules.read
+        name, copies = self._service_name, len(self.endpoints)
+        answer, _ = await probing(
+            call, attempts, lambda: self.line, name, copies=copies, is_read=is_read
+        )
+        return answer
 
     async def _stream_once(self, method: Any, request: Any) -> AsyncGenerator[Any, None]:
         await self.connected(RetryState("", asyncio.get_running_loop().time() + self.timeout_s))

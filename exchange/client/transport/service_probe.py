@@ -13,7 +13,7 @@ import grpc
 from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 
 from exchange.cancellation import cancel_until_done
-from exchange.client.errors import Fault
+from exchange.client.errors import Fault, OutcomeUnknownError
 from exchange.client.transport.retry import RetryState
 from exchange.client.transport.route import HEALTH_CHECK, NodeConnection
 
@@ -24,6 +24,8 @@ DATABASE_HEALTH = "lockstep.database"
 
 PATIENCE_S = 1.0
 PROBE_S = 2.5
+DATABASE_FAILURES = 2
+"""One slow answer may only be a new connection, which waits for a silent host of the URL."""
 
 
 async def probing(
@@ -31,13 +33,24 @@ async def probing(
     attempts: RetryState,
     line: Callable[[], NodeConnection],
     name: str,
+    *,
+    copies: int,
+    is_read: bool,
 ) -> T:
-    """The result of a call to service `name`, which is probed meanwhile. Raises ClientError."""
+    """The result of a call to service `name`, which is probed meanwhile. Raises ClientError.
+
+    The channel takes its `copies` in turn, so a round has as many probes, and all must fail.
+    """
 
     async def until_unavailable() -> Fault:
+        failed_rounds = 0
         while True:
             await asyncio.sleep(PATIENCE_S)
-            if fault := await _probe(line(), name):
+            faults = await asyncio.gather(*(_probe(line, name) for _ in range(copies)))
+            failed_rounds = failed_rounds + 1 if all(faults) else 0
+            fault = faults[0]
+            needed = DATABASE_FAILURES if fault and fault.reason == "STORE_UNAVAILABLE" else 1
+            if fault and failed_rounds >= needed:
                 return fault
 
     calling, watching = asyncio.create_task(call), asyncio.create_task(until_unavailable())
@@ -46,6 +59,8 @@ async def probing(
         if calling.done():
             return calling.result()
         attempts.may_have_taken_effect |= attempts.sent > 0
+        if attempts.sent and not (attempts.key or is_read):
+            raise OutcomeUnknownError(watching.result(), "", attempts.sent)
         raise attempts.give_up(watching.result())
     finally:
         for task in (calling, watching):
@@ -53,13 +68,19 @@ async def probing(
             task.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
 
 
-async def _probe(line: NodeConnection, name: str) -> Fault | None:
+async def _probe(current_line: Callable[[], NodeConnection], name: str) -> Fault | None:
+    line = current_line()
     check: Any = line.channel.unary_unary(
         HEALTH_CHECK, HealthCheckRequest.SerializeToString, HealthCheckResponse.FromString
     )
+    call = check(HealthCheckRequest(service=DATABASE_HEALTH), timeout=PROBE_S, wait_for_ready=True)
+    line.hold(call)
     try:
-        request = HealthCheckRequest(service=DATABASE_HEALTH)
-        answer = await check(request, timeout=PROBE_S, wait_for_ready=True)
+        answer = await call
+    except asyncio.CancelledError:
+        if (task := asyncio.current_task()) and task.cancelling():
+            raise
+        return None  # the line was replaced or closed, which says nothing about the service
     except grpc.aio.AioRpcError as error:
         if error.code() not in {grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.UNAVAILABLE}:
             return None  # it is alive; release 0.4.0 does not know the name

@@ -66,7 +66,7 @@ def _takes_commits(store: Store) -> bool:
     if store.engine.dialect.name != "postgresql":
         return True
     try:
-        with store.engine.connect() as db:
+        with store.probe_engine.connect() as db:
             return not db.exec_driver_sql(_STUCK_COMMITS).scalar()
     except (sa.exc.OperationalError, sa.exc.TimeoutError):
         return False

@@ -18,6 +18,7 @@ from alembic.migration import MigrationContext
 from alembic.operations import Operations
 
 from exchange.client.feeds.events import Position
+from exchange.config.start_faults import PassingFault
 from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
 from exchange.model.versions.stored_format import check_format
@@ -42,6 +43,7 @@ A released step never changes, so it must not use the live table definitions.
 
 TIMEOUT_S = 15.0
 READ_TIMEOUTS, MIGRATION_TIMEOUTS = 4, 40
+PROBE_TIMEOUT_S = 3.0
 READERS = 4
 """Threads of one store. Stuck queries must not take those that other services share."""
 
@@ -63,6 +65,7 @@ class Store:
     Transactions run off the event loop: writes in order on one thread, reads beside them.
 
     Attributes:
+        probe_engine: keeps a connection for health checks, which must not wait for a free one.
         positions: up to where each shard's results are stored, by its number.
         marks: numbers that the runtime keeps with the positions, by name.
         commits: None until `count_commits`.
@@ -81,6 +84,7 @@ class Store:
     ) -> None:
         self.name = name
         self.engine = _engine(name, url, timeout_s)
+        self.probe_engine = _engine(name, url, min(timeout_s, PROBE_TIMEOUT_S))
         self.on_failure: Callable[[StoreUnavailable], None] = lambda _: None
         self.on_gap: Callable[[int, int], None] = lambda *_: None
         self.marks: dict[str, int] = {}
@@ -333,6 +337,7 @@ class Store:
         self._readers.shutdown(wait=False, cancel_futures=True)
         await asyncio.to_thread(self._writer.shutdown)
         self.engine.dispose()
+        self.probe_engine.dispose()
 
     def allow(self, db: sa.Connection, timeouts: int) -> None:
         """Give each statement of a writing transaction this many times the timeout.
@@ -377,7 +382,7 @@ class Store:
     def _advance(self, db: sa.Connection, shard: int, position: Position) -> None:
         own = {"row": self._row_of(shard), "former": self.positions[shard].seq}
         if not db.execute(_MOVE, own | position._asdict()).rowcount:
-            raise OperatorFault(f"another copy of {self.name} writes to {self.engine.url}")
+            raise PassingFault(f"another copy of {self.name} writes to {self.engine.url}")
 
     def _migrate(self, db: sa.Connection, migrations: Sequence[Migration]) -> dict[int, Position]:
         prepare_database(db)
