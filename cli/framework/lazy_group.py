@@ -104,10 +104,6 @@ class LazyGroup(click.Group):
         except (KeyboardInterrupt, click.Abort):
             click.echo(err=True)
             sys.exit(exit_codes.INTERRUPTED)
-        except SystemExit as ending:
-            if ending.code == exit_codes.REFUSED and _must_not_restart(ending.__context__):
-                sys.exit(exit_codes.USAGE)
-            raise
         except OperatorFault as error:
             for line in str(error).split("\n"):
                 click.echo(f"{ctx.info_name}: {printable(line)}", err=True)
@@ -134,16 +130,6 @@ class LazyGroup(click.Group):
             rows = [(name.ljust(width), command.summary) for name, command in commands.items()]
             with formatter.section(heading):
                 formatter.write_dl(rows)
-
-
-def _must_not_restart(error: BaseException | None) -> bool:
-    """Whether a unit ends over its configuration. The units do not restart after USAGE."""
-    if not isinstance(error, OperatorFault):
-        return False
-    from exchange.config.start_faults import is_configuration_error
-    from exchange.files.service_manager import is_managed
-
-    return is_managed() and is_configuration_error(error)
 
 
 def _drop_output() -> None:

@@ -9,6 +9,11 @@ from collections.abc import Mapping
 
 from exchange.config.address import parse_address
 from exchange.errors import OperatorFault
+from exchange.files.service_manager import is_managed
+
+EXIT_REFUSED = 1
+EXIT_MISCONFIGURED = 2
+"""The units do not restart after it."""
 
 _OF_SETTINGS = frozenset(
     {errno.ENOENT, errno.ENOTDIR, errno.EISDIR, errno.EACCES, errno.EPERM, errno.EROFS}
@@ -33,6 +38,11 @@ def is_configuration_error(error: BaseException | None) -> bool:
     if isinstance(cause, OSError) and not isinstance(cause, ssl.SSLError):
         return cause.errno in _OF_SETTINGS
     return cause is None or isinstance(cause, ValueError | ImportError | ssl.SSLError)
+
+
+def exit_status(error: BaseException) -> int:
+    """The status of a failed start. Under a service manager it tells whether to start again."""
+    return EXIT_MISCONFIGURED if is_managed() and is_configuration_error(error) else EXIT_REFUSED
 
 
 def require_listeners(addresses: Mapping[str, str]) -> None:

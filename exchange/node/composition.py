@@ -29,6 +29,7 @@ import uvloop
 from exchange.cancellation import TaskGroup, cancel_until_done, leaving_no_tasks
 from exchange.config.address import join_address
 from exchange.config.node_config import NodeConfig, check_config
+from exchange.config.start_faults import EXIT_REFUSED, exit_status
 from exchange.errors import InvariantViolation, OperatorFault
 from exchange.native.loop import lengthen_time_slice
 from exchange.node.cluster.arbiter_node import ArbiterNode
@@ -64,7 +65,6 @@ from storage.salvage.index import discard_damaged_index
 log = logging.getLogger("lockstep.node")
 
 EXIT_OK = 0
-EXIT_REFUSED = 1
 
 SWITCH_INTERVAL_S = 0.0005
 """How long a thread may hold the interpreter while another waits; Python's own 5 ms would stand
@@ -261,7 +261,7 @@ async def _start_repaired(
 # Returns whether the process is to start again.
 async def _serve(
     config: NodeConfig,
-    on_started: Callable[[AnyNode], None] | None,
+    on_started: Callable[[AnyNode], None],
     source: Path | None,
     before_stop: Callable[[], Awaitable[None]] | None,
 ) -> bool:
@@ -287,8 +287,7 @@ async def _serve(
         return False
     gc.freeze()  # what recovery built lives long; the collector need not walk it
     try:
-        if on_started is not None:
-            on_started(node)
+        on_started(node)
         async with TaskGroup() as group:
             following = None
             if source is not None and not isinstance(node, Node):
@@ -329,13 +328,21 @@ def serve(
     raise_open_files()
     if config.cluster and config.order_path != "python":  # `up --single` would pass it to services
         lengthen_time_slice()
+    has_started = False
+
+    def note_start(node: AnyNode) -> None:
+        nonlocal has_started
+        has_started = True
+        if on_started is not None:
+            on_started(node)
+
     try:
         pin(config.cpu)
-        if uvloop.run(leaving_no_tasks(_serve(config, on_started, source, before_stop))):
+        if uvloop.run(leaving_no_tasks(_serve(config, note_start, source, before_stop))):
             restart_process()
     except (OperatorFault, StorageError) as error:
         sys.stderr.write(f"exchange: {error}\n")
-        return EXIT_REFUSED
+        return EXIT_REFUSED if has_started else exit_status(error)
     except InvariantViolation as error:
         sys.stderr.write(f"exchange: refuses to start: {error}\n")
         return EXIT_FAULT

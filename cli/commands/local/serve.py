@@ -56,7 +56,7 @@ def serve_command(config_path: Path, ouch: bool) -> None:
 
     from cli.local.local_exchange import forget_endpoint, write_endpoint
     from exchange.config.node_config import load_config
-    from exchange.config.start_faults import require_listeners
+    from exchange.config.start_faults import exit_status, require_listeners
     from exchange.config.watched_files import reload_on_hangup
     from exchange.errors import OperatorFault
     from exchange.files.service_manager import extending_start, is_managed, report_status
@@ -74,7 +74,7 @@ def serve_command(config_path: Path, ouch: bool) -> None:
         require_listeners(listen_addresses(config) if is_managed() else {})
     except OperatorFault as error:
         click.echo(f"exchange: {error}", err=True)
-        sys.exit(exit_codes.REFUSED)  # USAGE if a retry cannot help; see LazyGroup.invoke
+        sys.exit(exit_status(error))
     if config.engine == "auto":
         warn_without_native_engine(wants_path=config.order_path == "auto")
     if ouch and not config.ouch.listen:

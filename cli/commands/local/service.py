@@ -72,6 +72,7 @@ def run_command(
       exchange service run web --config services.toml --set web.listen=127.0.0.1:9090
     """
     from exchange.client import ClientError
+    from exchange.config.start_faults import exit_status
     from exchange.config.watched_files import reload_on_hangup
     from exchange.errors import OperatorFault
     from exchange.files.documents import load
@@ -109,7 +110,7 @@ def run_command(
         run(plan, endpoints_file, on_ready, supervised=supervised is not None)
     except (OperatorFault, ClientError) as error:
         click.echo(f"exchange: {error}", err=True)
-        sys.exit(exit_codes.REFUSED)
+        sys.exit(exit_status(error))
 
 
 @service.command("move-stores")

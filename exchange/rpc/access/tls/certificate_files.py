@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Generic, TypeVar
 
+from exchange.config.start_faults import PassingFault
 from exchange.config.watched_files import WatchedFiles
 from exchange.errors import OperatorFault
 from exchange.rpc.access.tls.certificate_expiry import CertificateExpiry
@@ -67,7 +68,7 @@ class CertificateFiles(Generic[T]):
     def _load_valid(self) -> tuple[T, CertificateExpiry]:
         value, ends = self._load()
         if not ends.served_s:
-            raise OperatorFault(
+            raise PassingFault(  # the clock may not be set yet
                 f"{self._setting} = {self._path!r} is not valid today, or of no authority in use"
             )
         return value, ends

@@ -121,6 +121,15 @@ def test_a_taken_port_fails_the_start_before_the_cluster_answers(stack, tmp_path
     assert single_node(stack, tmp_path, port).ending()[0] == 1  # its holder may be stopping
 
 
+@pytest.mark.slow
+def test_a_node_whose_cores_do_not_exist_is_not_restarted(stack, tmp_path):
+    text = 'data_dir = "node"\nlisten = "127.0.0.1:0"\ncpu.numa_node = 63\n'
+    (config := tmp_path / "node.toml").write_text(text)
+    for is_managed, expected in ((True, 2), (False, 1)):
+        code, errors = Unit(stack, "serve", "--config", config, is_managed=is_managed).ending()
+        assert (code, "cpu.numa_node" in errors) == (expected, True), errors
+
+
 def test_the_socket_survives_an_exec_but_does_not_reach_a_child(tmp_path):
     show = "import os; from exchange.files.service_manager import is_managed; "
     show += "print('NOTIFY_SOCKET' in os.environ, is_managed(), flush=True)"
