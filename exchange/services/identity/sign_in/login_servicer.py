@@ -63,8 +63,10 @@ class LoginServicer(SessionServicer):
         await refuse_common(self._ctx, request.new_password, "new_password", link.user, link.email)
         login = await self._login(link.user)
         with self._throttle.attempt(link.user):
-            if not await self._logins.use_code(login, request.code):
+            if not await self._logins.has_code(login, request.code):
                 raise invalid("code", WRONG_CODE)
+        if not await self._logins.use_code(login, request.code):
+            raise invalid("code", WRONG_CODE)
         who = Principal(user=link.user, address=client_address())
         hashed = await self._logins.hashed(request.new_password)
         is_usual = bool(user.account) and is_in_force(self._ctx.directory)
@@ -184,8 +186,10 @@ class LoginServicer(SessionServicer):
         with self._throttle.attempt(login.user):
             if not await self._logins.has_password(login, request.password):
                 raise invalid("password", "is not your current password")
-            if not await self._logins.use_code(login, request.code):
+            if not await self._logins.has_code(login, request.code):
                 raise invalid("code", WRONG_CODE)
+        if not await self._logins.use_code(login, request.code):
+            raise invalid("code", WRONG_CODE)
         return user
 
     async def _replace(

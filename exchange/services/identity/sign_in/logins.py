@@ -67,6 +67,13 @@ class LoginFactors:
         unused = unused.where(LOGINS.c.totp_step < step).values(totp_step=step, totp_action=action)
         return bool(step and await self._store.execute(unused))
 
+    async def has_code(self, login: sa.Row[Any], code: str) -> bool:
+        """Whether `use_code` would take a code now. It writes nothing."""
+        if factors.code_step(login.totp_secret, code, time.time()) > (login.totp_step or 0):
+            return True
+        unused = RECOVERY_CODES.select().filter_by(uid=login.uid, code_hash=_hash(login.uid, code))
+        return bool(await self._store.rows(unused))
+
     async def use_code(self, login: sa.Row[Any], code: str) -> bool:
         """Use up an authenticator code or a recovery code."""
         if await self.use_totp(login, code):

@@ -129,10 +129,13 @@ class SignInServicer:
             ORIGIN.set(origin._replace(principal=_caller(name)))
         # Before the attempt counts, so that an outage of the database locks nobody out.
         login = await logins.find(name if user else "", user.uid if user else "")
+        refusal = invalid_token("wrong user name, password or code; each code works once")
         with self._attempt(email or name):
             matches = await logins.has_password(login, request.password)
-            if login is None or not matches or not await logins.use_code(login, request.code):
-                raise invalid_token("wrong user name, password or code; each code works once")
+            if login is None or not matches or not await logins.has_code(login, request.code):
+                raise refusal
+        if not await logins.use_code(login, request.code):  # a failed commit is no failed attempt
+            raise refusal
         return pb.SignInResponse(session=await self._open(name, login.uid, "password"))
 
     async def BeginOidc(self, request: pb.BeginOidcRequest, call: Call) -> pb.BeginOidcResponse:

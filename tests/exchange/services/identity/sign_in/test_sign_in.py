@@ -15,9 +15,11 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from exchange.api.v1 import identity_service_pb2 as pb
 from exchange.api.v1.identity_service_pb2_grpc import SignInServiceStub
+from exchange.errors import ClientFault
 from exchange.rpc.access import identities
 from exchange.services.identity.housekeeping import sweep
 from exchange.services.identity.sign_in.factors import code_step, totp
+from exchange.services.identity.throttle import PAIR_MAX
 from tests.service_rig import refusal, venue
 
 PASSWORD = "correct horse é"
@@ -63,6 +65,20 @@ async def test_both_factors_are_needed_once_and_failures_are_throttled(v):
     assert [await refusal(sign_in()) for _ in range(3)] == [*["INVALID_TOKEN"] * 2, "RATE_EXCEEDED"]
     await call(client, "SignOut")
     assert await refusal(client.whoami()) == "INVALID_TOKEN"
+
+
+async def test_failing_commits_lock_out_nobody_who_has_both_factors(v, monkeypatch):
+    async def without_standby(*_):
+        raise ClientFault("FAILED_PRECONDITION", "the commit was not confirmed")
+
+    def sign_in():
+        return call(v.guest, "SignIn", user="rita", password=PASSWORD, code=v.fresh)
+
+    with monkeypatch.context() as outage:
+        outage.setattr(v.context("identity").stores[0], "execute", without_standby)
+        for _ in range(PAIR_MAX):
+            assert await refusal(sign_in()) == "FAILED_PRECONDITION"
+    assert (await sign_in()).session.user == "rita"
 
 
 async def test_reusing_a_refresh_token_ends_the_session(v):
