@@ -101,7 +101,7 @@ async def _session(
     session = hashlib.sha256(identity).hexdigest()[:10].upper()
     if saved and saved.history != history:
         await ctx.notice(f"the log has forked: session {session} replaces {saved.session}")
-    await asyncio.to_thread(ctx.notices.remove, OLD_SESSION)
+    await ctx.withdraw_notice(OLD_SESSION)
     return _SessionCheckpoint(session, list(content.symbols), image, history, content)
 
 

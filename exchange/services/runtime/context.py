@@ -206,6 +206,11 @@ class Context(Clients, Generic[C]):
         await asyncio.to_thread(self.notices.add, redact(text))
         self._noticed.set()
 
+    async def withdraw_notice(self, text: str) -> None:
+        """Stop showing a notice, on every host."""
+        await asyncio.to_thread(self.notices.remove, redact(text))
+        self._noticed.set()
+
     def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Run a task that ends with the service, and whose exception restarts the service."""
         task = asyncio.create_task(work)

@@ -71,7 +71,10 @@ def known_forks(forks: Iterable[Fork]) -> dict[int, int]:
 
 
 class OperatorNotices:
-    """A file of a service's newest notices to operators, which are shown until they expire."""
+    """A file of a service's newest notices to operators, which are shown until they expire.
+
+    A withdrawn one stays with a negative time, so that it overrules another host's older copy.
+    """
 
     def __init__(self, path: Path) -> None:
         self._path, self._changing = path, threading.Lock()
@@ -85,10 +88,7 @@ class OperatorNotices:
 
     def add(self, text: str) -> None:
         """Store one, or renew it, so that repeats push out no other. Blocks."""
-        with self._changing:
-            others = (one for one in self._dated if one[1] != text)
-            self._dated = [*others, (time.time(), text)][-NOTICES_MAX:]
-            write_durably(self._path, msgspec.json.encode(self._dated))
+        self._store(time.time(), text)
 
     def merge(self, content: bytes) -> bytes:
         """Also show the notices in another host's file. Returns a file with all; empty for none."""
@@ -96,15 +96,25 @@ class OperatorNotices:
         with suppress(msgspec.DecodeError):
             others = msgspec.json.decode(content, type=list[tuple[float, str]])
         with self._changing:
-            newest = {text: at for at, text in sorted([*others, *self._dated])}
-            self._dated = sorted((at, text) for text, at in newest.items())[-NOTICES_MAX:]
+            newest = {row[1]: row for row in sorted([*others, *self._dated], key=_by_age)}
+            self._dated = sorted(newest.values(), key=_by_age)[-NOTICES_MAX:]
             return msgspec.json.encode(self._dated) if self._dated else b""
 
     def remove(self, text: str) -> None:
         """Withdraw one that no longer holds. Blocks."""
         if text in self.current():
-            self._dated = [one for one in self._dated if one[1] != text]
+            self._store(-time.time(), text)
+
+    def _store(self, at: float, text: str) -> None:
+        with self._changing:
+            others = (row for row in self._dated if row[1] != text)
+            self._dated = [*others, (at, text)][-NOTICES_MAX:]
             write_durably(self._path, msgspec.json.encode(self._dated))
+
+
+def _by_age(row: tuple[float, str]) -> tuple[float, str]:
+    at, text = row
+    return abs(at), text
 
 
 class Rewinds:

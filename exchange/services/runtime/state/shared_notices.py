@@ -16,7 +16,7 @@ RETRY_S = 5.0
 
 
 async def keep_sharing(store: Store, notices: OperatorNotices, added: asyncio.Event) -> None:
-    """Merge the database's notices with this host's, now and after each new one."""
+    """Merge the database's notices with this host's, now and after each change."""
 
     def merge(db: sa.Connection) -> None:
         stored = read_shared(db, store.name, NOTICES_FILE)
