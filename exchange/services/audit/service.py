@@ -41,6 +41,7 @@ async def run(ctx: Context[Config]) -> None:
     """Record and serve the trail. A configured database may be shared, so one copy writes."""
     from exchange.api.v1.audit_service_pb2 import DESCRIPTOR
     from exchange.services.audit.cold import move_old
+    from exchange.services.audit.integrity import watch_integrity
     from exchange.services.audit.recorder import AuditRecorder, record_fork, record_loss
     from exchange.services.audit.schema import MIGRATIONS
     from exchange.services.audit.servicer import AuditServicer
@@ -58,6 +59,7 @@ async def run(ctx: Context[Config]) -> None:
         await store.write(partial(record_loss, ctx, store, writer))
     await ctx.rewind_store(store, partial(record_fork, ctx, writer))
     recorder = AuditRecorder(ctx, store, writer, folder)
+    watch_integrity(ctx, recorder)
     await ctx.serve_grpc(DESCRIPTOR.services_by_name["AuditService"], AuditServicer(ctx, recorder))
     await mover.start(partial(move_old, ctx, None if config.segments_dir else folder))
     ctx.ready()

@@ -209,6 +209,19 @@ class TrailReader:
         if unseen:
             raise NotAuthentic("the index of forks does not match their records")
 
+    def verified_sizes(self, head: SignedTreeHead) -> Iterator[int]:
+        """Check blocks, index and tree under the newest head, in steps. Raises NotAuthentic."""
+        tree = merkle.MerkleFrontier()
+        for data in self.checked_blocks(head):
+            levels = tree.extend(AuditBlock.unpack(data).leaf_hashes())
+            for height, (start, hashes) in enumerate(levels[TILE_HEIGHT:], TILE_HEIGHT):
+                for position, node in enumerate(merkle.split(hashes), start):
+                    if self.subtree(height, position) != node:
+                        raise NotAuthentic(f"tree node {position} at height {height} differs")
+            yield tree.size
+        if (tree.size, tree.root) != (head.size, head.root):
+            raise NotAuthentic("the records do not give the signed root")
+
     def leaf(self, index: int) -> bytes:
         return self._leaves(index, 1)[0]
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import sqlite3
 from base64 import b64decode
@@ -12,7 +13,7 @@ import pytest
 from exchange.config.node_config import ClockConfig
 from exchange.node.process import clock_health
 from exchange.rpc.access import access_log
-from exchange.services.audit import recorder
+from exchange.services.audit import integrity, recorder
 from exchange.services.audit.blocks import AuditBlock
 from exchange.services.audit.search import KINDS, AuditSearch
 from exchange.services.runtime.access import access_events
@@ -179,6 +180,24 @@ async def test_changes_to_the_database_are_found(v):
         db.execute("DELETE FROM audit_index")
         assert "search index" in await exctl(v, *check, code=1)
     assert "integrity" in v.context("audit").alarms
+
+
+async def test_the_integrity_alarm_lasts_until_the_trail_verifies(v, monkeypatch):
+    monkeypatch.setattr(integrity, "RECHECK_S", 0.02)
+    await exctl(v, "audit", "receipt", "--trade", 1)
+    with closing(sqlite3.connect(v.context("audit").data_dir / "store.sqlite")) as db:
+        first, data = db.execute("SELECT first, data FROM audit_blocks ORDER BY first").fetchone()
+        with db:
+            db.execute("UPDATE audit_blocks SET data = x'00' WHERE first = ?", [first])
+        assert await refusal(audit_records(v.admin)) == "FAILED_PRECONDITION"
+        await eventually(lambda: integrity.DAMAGED in v.context("audit").stores[0].marks)
+        await v.restart("audit")
+        await asyncio.sleep(5 * integrity.RECHECK_S)
+        assert "integrity" in v.context("audit").alarms
+        with db:
+            db.execute("UPDATE audit_blocks SET data = ? WHERE first = ?", [data, first])
+    await eventually(lambda: "integrity" not in v.context("audit").alarms)
+    assert integrity.DAMAGED not in v.context("audit").stores[0].marks
 
 
 async def test_the_events_of_rules_10_are_in_displayed_units(v):
