@@ -7,6 +7,8 @@ x-process: &process
   command: [exchange, serve, --config, /venue/node.toml]
   # From `exchange init --s3`.
   env_file: [{path: ../var/venue/s3.env, required: false}]
+  # For `exctl doctor`, which would take each container for a host.
+  environment: &host {LOCKSTEP_HOST: "${LOCKSTEP_HOST:-docker-host}"}
   restart: unless-stopped
   stop_grace_period: 60s
   init: true
@@ -27,6 +29,7 @@ services:
     volumes: ["../var/venue/services:/venue"]
     ports: ["127.0.0.1:8443:8443", "127.0.0.1:9878:9878"]
     environment:
+      <<: *host
       EXCTL_ENDPOINTS: n1:7001,n2:7001,arbiter:7001,dr:7001
       EXCTL_CACERT: /venue/ca.pem
       EXCTL_CERT: /venue/services.pem

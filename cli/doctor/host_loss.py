@@ -41,7 +41,7 @@ class Damage:
 
 
 def host_loss(layout: Layout) -> Iterator[Finding]:
-    """One serious finding per host; on one machine, a single warning."""
+    """One finding per host, serious unless it only keeps backups; on one machine, one warning."""
     if len(layout.process_hosts) == 1:
         if all(len(cluster.nodes) > 1 for cluster in layout.clusters):  # else `replication` warns
             (host,) = layout.process_hosts
@@ -57,7 +57,9 @@ def host_loss(layout: Layout) -> Iterator[Finding]:
         ]
         if effects:
             problem = f"the loss of {host} or its disk would {'. It would '.join(effects)}"
-            yield Finding(CHECK, problem, "; ".join(dict.fromkeys(damage.fixes)), serious=True)
+            fix = "; ".join(dict.fromkeys(damage.fixes))
+            only_keeps_backups = host not in layout.process_hosts and fix == _BACKUPS
+            yield Finding(CHECK, problem, fix, serious=not only_keeps_backups)
 
 
 def damage_of(layout: Layout, host: str) -> Damage:

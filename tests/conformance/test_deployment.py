@@ -196,7 +196,7 @@ def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, k
     with hosts(tmp_path, "desk", *pods) as net:
 
         def start(name):
-            variables = [f"{v['name']}={v['value']}" for v in pods[name]["env"]]
+            variables = [f"{v['name']}={v.get('value', 'node')}" for v in pods[name]["env"]]
             return net.start(name, "env", *variables, *pods[name]["command"])
 
         def passes(name, probe="readinessProbe"):

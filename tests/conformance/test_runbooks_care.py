@@ -19,12 +19,18 @@ from tests.released_build import released_python, released_tree
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(2400)]
 WENT_BACK = "What follows from the log is recovered"
+ONE_MACHINE = "so its loss takes the whole venue"
 ALARM_S = 180
 """How long that alarm lasts here. Its real duration would leave the test idle for ten minutes."""
 EXCHANGE = (
     "from exchange.services.runtime.state import commit_reports; from cli.exchange import main; "
     f"commit_reports.ALARM_S = {ALARM_S}; main()"
 )
+
+
+def findings(site):
+    """All but the warning about one machine: the hosts here share a host name."""
+    return [finding for finding in site.findings() if ONE_MACHINE not in finding["problem"]]
 
 
 class Care:
@@ -184,7 +190,7 @@ class Care:
     def doctor(self):
         """Apply each printed fix once. Approvals come last, since they would hold the others."""
         fixes = Fixes(self)
-        found = [one for one in self.site.findings() if WENT_BACK not in one["problem"]]
+        found = [one for one in findings(self.site) if WENT_BACK not in one["problem"]]
         for one in sorted(found, key=lambda one: one["check"] == "second-approver"):
             name = one["check"].replace("-", "_")
             assert hasattr(fixes, name), found
@@ -271,10 +277,11 @@ def test_a_released_venue_goes_through_routine_care_under_load(tmp_path):
 
         def is_clean_after_a_failover():
             care.start_node(site.kill_primary())
-            poll(lambda: all(WENT_BACK in x["problem"] for x in site.findings()), site.findings)
-            return not site.findings()
+            poll(lambda: all(WENT_BACK in x["problem"] for x in findings(site)), site.findings)
+            return not findings(site)
 
         poll(is_clean_after_a_failover, site.findings, seconds=2 * ALARM_S)
         assert site.stop_trading() == []
         assert site.refused == {}
-        assert site.exctl("doctor")["findings"] == []
+        assert [finding["check"] for finding in site.exctl("doctor")["findings"]] == ["host-loss"]
+        assert findings(site) == []

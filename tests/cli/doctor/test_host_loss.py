@@ -160,7 +160,7 @@ def test_the_findings_are_those_of_destroying_each_host():
         layout = layout_of(reports(venue))
         if len(layout.process_hosts) == 1:
             continue
-        problems = [x.problem for x in placement(reports(venue)) if x.serious]
+        problems = [x.problem for x in placement(reports(venue)) if x.check == "host-loss"]
         named = [re.match(r"the loss of (\S+)", problem)[1] for problem in problems]
         assert len(named) == len(set(named))
         for host in (*HOSTS, "dbhost"):
@@ -189,6 +189,14 @@ def three_hosts():
     ]
     nodes = [Part(host=host, kind="data", up=True, in_sync=True) for host in "abc"]
     return Part(nodes=nodes, copies=copies, backups={"b": 1, "c": 1}, pauses=False)
+
+
+@pytest.mark.parametrize(("place", "is_serious"), [("nas", False), ("b", True)])
+def test_a_host_that_only_keeps_the_backups_is_a_warning(place, is_serious):
+    venue = three_hosts()
+    venue.backups = {place: 1}
+    (finding,) = placement(reports(venue))
+    assert ("the recent backups" in finding.problem, finding.serious) == (True, is_serious)
 
 
 def test_a_redundant_venue_lacks_only_what_is_turned_off():

@@ -16,7 +16,9 @@
 
 {{/* What a process shares with the container that restores its volume. */}}
 {{- define "lockstep.container" }}
-          env: [{name: LOCKSTEP_LOG_FORMAT, value: json}]
+          env:
+            - {name: LOCKSTEP_LOG_FORMAT, value: json}
+            - {name: LOCKSTEP_HOST, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
           {{- with $.root.Values.envSecret }}
           envFrom: [{secretRef: {name: {{ quote . }}}}]
           {{- end }}
