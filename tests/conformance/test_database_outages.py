@@ -29,7 +29,7 @@ pytestmark = [pytest.mark.conformance, pytest.mark.timeout(600)]
 
 PROMPT_S = 6
 STORED = ("identity", "funding", "orders")
-REASONS = {"STORE_UNAVAILABLE", "SERVICE_NOT_RUNNING", "OUTCOME_UNKNOWN"}
+REASONS = {"STORE_UNAVAILABLE", "SERVICE_NOT_RUNNING", "OUTCOME_UNKNOWN", "ORDERS_INCOMPLETE"}
 
 
 async def start_host(v, name, services, table):
