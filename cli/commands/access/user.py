@@ -38,8 +38,17 @@ account_option = click.option("--account", metavar="NAME", help="The one account
 @role_option
 @member_option
 @account_option
+@click.option("--invite", "invites", is_flag=True, help="Print the link of `user invite` instead.")
 @with_app
-def add(app: App, name: str, role: str, member: str | None, account: str | None) -> None:
+def add(
+    app: App,
+    name: str,
+    role: str,
+    member: str | None,
+    account: str | None,
+    *,
+    invites: bool = False,
+) -> None:
     """Add a user. The name stays in the log for good, so prefer a pseudonym.
 
     \b
@@ -48,7 +57,11 @@ def add(app: App, name: str, role: str, member: str | None, account: str | None)
       exctl user add ivy --role investor --member alice --account ivy
     """
     place = {"member": member or "", "account": account or ""}
-    _show(app, app.run(lambda client: client.create_user(name, role, **place)))
+    created = app.run(lambda client: client.create_user(name, role, **place))
+    if invites:
+        _invite(app, name)
+    else:
+        _show(app, created)
 
 
 @user.command("list", cls=Verb)
@@ -136,8 +149,12 @@ def invite(app: App, name: str) -> None:
     Examples:
       exctl user invite rita
     """
+    _invite(app, name)
+
+
+def _invite(app: App, name: str) -> None:
     services = app.run(lambda client: client.services())
-    urls = [one.endpoints["http"] for one in services if "http" in one.endpoints]
+    urls = [x.endpoints[key] for key in ("public", "http") for x in services if key in x.endpoints]
     token = app.run(lambda client: client.invite_user(name))
     if not urls:
         warn("the web service is not running yet; replace CONSOLE_URL with the console's address")

@@ -47,9 +47,14 @@ async def serve(ctx: Context[Config]) -> None:
     sock, tls = ctx.listen(ctx.config.listen, usual_port=USUAL_PORT), ctx.tls()
     url = f"{'https' if tls else 'http'}://{ctx.address_of(sock)}"
     gateway = DialectGateway(ctx, url)
-    async with listening(application(gateway), sock, tls, ctx.config, gateway.counts):
+    await gateway.proxies.look_up(ctx.config.proxy_hosts)
+    ctx.spawn(gateway.proxies.follow(ctx.config.proxy_hosts))
+    app = application(gateway)
+    async with listening(app, sock, tls, ctx.config, gateway.counts, proxies=gateway.proxies):
         ctx.spawn(finish_abandoned(gateway))
         ctx.publish("http", url)
+        if ctx.config.public_url:
+            ctx.publish("public", ctx.config.public_url.rstrip("/"))
         token = gateway.local_token
         ctx.announce(f"console: {url}/#token={token}" if token else f"console: {url}/")
         ctx.ready()

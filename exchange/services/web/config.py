@@ -20,6 +20,8 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         origins: other sites whose pages may call the API, such as "https://app.example.com".
         trusted_proxies: addresses or networks of load balancers, such as "10.0.0.0/24". From
             them, X-Forwarded-For gives the client's address and X-Forwarded-Proto its scheme.
+        proxy_hosts: DNS names of further trusted proxies, looked up every 10 s.
+        public_url: the address that customers use, such as "https://example.com", for links.
         console_member: the member that the local sign-in link trades as; "" = the first member.
         connections: open connections, including WebSockets.
         address_connections: the same for one address other than loopback. Behind a trusted proxy
@@ -45,6 +47,8 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     topics: Positive = 2000
     send_buffer_bytes: Positive = 1 << 20
     primary_topics: Annotated[int, msgspec.Meta(ge=0)] = 50
+    proxy_hosts: tuple[str, ...] = ()
+    public_url: Annotated[str, msgspec.Meta(pattern=r"\A(https?://[^\s/]+/?)?\Z")] = ""
 
     def __post_init__(self) -> None:
         for network in self.trusted_proxies:

@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+import asyncio
 import ipaddress
+import logging
 import re
-from collections.abc import Iterable
+import socket
+from collections.abc import Iterable, Sequence
 
 from aiohttp import web
 
 from exchange.services.web.problems import Problem
 
 WITH_PORT = re.compile(r"\[(.*)\](?::\d+)?|([\d.]+):\d+")
+LOOKUP_S, LOOKUP_PERIOD_S = 2.0, 10.0
+
+log = logging.getLogger("lockstep.web")
 
 
 def _parsed(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
@@ -22,12 +28,38 @@ def _parsed(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
 class TrustedProxies:
     """The trusted reverse proxies, by whose headers a client's address and scheme are found.
 
-    They are the networks of `web.trusted_proxies`. The forwarding headers of all others are
-    ignored.
+    They are the networks of `web.trusted_proxies`, and the addresses of `web.proxy_hosts`. The
+    forwarding headers of all others are ignored.
     """
 
     def __init__(self, networks: Iterable[str]) -> None:
         self._networks = [ipaddress.ip_network(one.strip(), strict=False) for one in networks]
+        self._listed = self._networks
+        self._addresses_by_host: dict[str, list[str]] = {}
+
+    async def look_up(self, hosts: Sequence[str]) -> None:
+        """Trust the present addresses of these hosts. After a failed lookup, the last ones."""
+        await asyncio.gather(*map(self._look_up_host, hosts))
+        addresses = {address for own in self._addresses_by_host.values() for address in own}
+        self._networks = self._listed + [ipaddress.ip_network(address) for address in addresses]
+
+    async def follow(self, hosts: Sequence[str]) -> None:
+        """Look them up until cancelled, since a rebuilt host may get another address."""
+        while hosts:
+            await asyncio.sleep(LOOKUP_PERIOD_S)
+            await self.look_up(hosts)
+
+    async def _look_up_host(self, host: str) -> None:
+        loop = asyncio.get_running_loop()
+        try:
+            async with asyncio.timeout(LOOKUP_S):
+                answers = await loop.getaddrinfo(host, None, type=socket.SOCK_STREAM)
+        except (OSError, UnicodeError) as error:
+            if host not in self._addresses_by_host:
+                log.warning("cannot look up %r of web.proxy_hosts: %r", host, error)
+                self._addresses_by_host[host] = []
+            return
+        self._addresses_by_host[host] = [str(socket_address[0]) for *_, socket_address in answers]
 
     def trusts(self, address: str | None) -> bool:
         """Whether a peer is one of the proxies."""

@@ -111,13 +111,15 @@ async def listening(
     tls: ssl.SSLContext | None,
     config: Config,
     counts: UsageCounts,
+    *,
+    proxies: TrustedProxies | None = None,
 ) -> AsyncIterator[None]:
     """Serve `app` on a bound socket."""
     runner = web.AppRunner(app, shutdown_timeout=SHUTDOWN_S)
     await runner.setup()
-    proxies = TrustedProxies(config.trusted_proxies)
+    trusted = proxies or TrustedProxies(config.trusted_proxies)
     server = await asyncio.get_running_loop().create_server(
-        lambda: Connection(cast("web.Server", runner.server), counts, config, proxies),
+        lambda: Connection(cast("web.Server", runner.server), counts, config, trusted),
         sock=sock,
         ssl=tls,
         ssl_handshake_timeout=FIRST_REQUEST_S / 2 if tls else None,
