@@ -42,6 +42,9 @@ STOP_S = 10.0
 STANDBY_S = 2.5
 """The least pause after a database failure, in which a standby can take the lease."""
 
+STORE_RETRY_S_MAX = 4.0
+"""The longest, so that a service is back soon after its database has failed over."""
+
 SLOW_WRITE_TIMEOUTS, STALLED_TIMEOUTS = 1 / 3, 4
 """In multiples of `database_timeout_s`."""
 
@@ -227,7 +230,7 @@ class ServiceRunner:
                 self.error, CannotOpenStore | StoreUnavailable
             )
             if store_failed:
-                pause_s = max(pause_s, STANDBY_S)
+                pause_s = min(max(pause_s, STANDBY_S), STORE_RETRY_S_MAX)
             with suppress(TimeoutError):
                 async with asyncio.timeout(pause_s):
                     await self._restarting.wait()
