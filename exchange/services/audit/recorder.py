@@ -269,4 +269,6 @@ class AuditRecorder:
                 self._ctx.alarm("segment", "")
             except (OSError, NotAuthentic, ColdUnavailable) as error:
                 self._ctx.alarm("segment", f"cannot write a sealed segment: {error}")
+                if isinstance(error, NotAuthentic):
+                    self._ctx.alarm("integrity", f"a sealed segment fails verification: {error}")
             await asyncio.sleep(SEAL_CHECK_S)
