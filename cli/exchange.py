@@ -12,6 +12,9 @@ TABLE = {
     "init": LazyCommand(
         "cli.commands.local.init", "init_command", "Write configs for a TLS cluster."
     ),
+    "install": LazyCommand(
+        "cli.commands.local.install", "install_command", "Install or upgrade its hosts."
+    ),
     "config": LazyCommand("cli.commands.local.init", "config", "Check node configs."),
     "serve": LazyCommand(
         "cli.commands.local.serve", "serve_command", "Run one node as configured."

@@ -1,23 +1,24 @@
-"""One shell script per host, which installs its folders and systemd units and starts them."""
+"""One shell script per host, which installs its folders and systemd units and starts them.
+
+These are for a venue whose services are on one host, with SQLite. Others need `exchange install`.
+"""
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from shlex import quote
 
-from cli.deployment.object_store import ENVIRONMENT_FILE
-from cli.deployment.service_files import FOLDER, KEEP_DAYS, data_endpoints
-from exchange.config.address import parse_address
+import msgspec
+
+from cli.deployment.deployment_file import read_deployment
+from cli.deployment.host_parts import PUBLIC, STATE, HostFile, HostPart, unit_file
+from cli.deployment.venue_parts import SERVICES_UNITS, parts_by_host
 from exchange.config.cluster_config import ClusterNode
 from exchange.files.text import replace_text
 from storage.durable import make_directory
 
 INSTALL_DIR = "install"
-UNITS = Path(__file__).with_name("units")
-STATE = "/var/lib/lockstep"
-S3_ENVIRONMENT = f"/etc/lockstep/{ENVIRONMENT_FILE}"
 
 _HEAD = """#!/bin/sh
 # Run as root on {host}. It holds private keys. It overwrites nothing, so it can be run again.
@@ -43,47 +44,35 @@ put() {{
 
 def write_installers(venue: Path, nodes: Sequence[ClusterNode], services_host: str) -> None:
     """Write install/HOST.sh from the folders of a venue."""
-    folders = defaultdict[str, list[str]](list)
-    for node in nodes:
-        folders[parse_address("host", node.api)[0]].append(node.name)
-    folders[services_host].append(FOLDER)
-    arbiters = {node.name for node in nodes if node.kind == "arbiter"}
+    deployment = msgspec.structs.replace(read_deployment(venue), services=(services_host,))
     make_directory(venue / INSTALL_DIR, 0o700)
-    for host, names in folders.items():
-        s3 = _s3_lines(venue, [name for name in names if name not in arbiters])
-        lines = _HEAD.format(host=host), *s3, *_lines(venue, names, data_endpoints(nodes)), ""
+    for host, parts in parts_by_host(venue, nodes, deployment).items():
+        lines = _HEAD.format(host=host), *_lines(parts), ""
         replace_text(venue / INSTALL_DIR / f"{host}.sh", "\n".join(lines))
 
 
-def _unit(folder: str) -> str:
-    return "lockstep-services.service" if folder == FOLDER else f"lockstep-node@{folder}.service"
+def _put(file: HostFile) -> str:
+    umask = "022" if file.mode == PUBLIC else "077"
+    return f"put {umask} {file.path} {quote(file.content.decode())}"
 
 
-def _s3_lines(venue: Path, folders: Sequence[str]) -> Iterator[str]:
-    """Only root can read the file; systemd passes its variables to the units of these folders."""
-    if folders and (source := venue / ENVIRONMENT_FILE).exists():
-        yield f"put 077 {S3_ENVIRONMENT} {quote(source.read_text('utf-8'))}"
-        drop_in = quote(f"[Service]\nEnvironmentFile={S3_ENVIRONMENT}\n")
-        for name in folders:
-            yield f"put 022 /etc/systemd/system/{_unit(name)}.d/s3.conf {drop_in}"
+def _own(path: str) -> str:
+    return f"""echo 'Z {path} - lockstep lockstep' | systemd-tmpfiles --root="$root/" --create -"""
 
 
-def _lines(venue: Path, folders: Sequence[str], endpoints: str) -> Iterator[str]:
-    for unit in sorted(UNITS.iterdir()):
-        yield f"put 022 /etc/systemd/system/{unit.name} {quote(unit.read_text('utf-8'))}"
+def _lines(parts: Sequence[HostPart]) -> Iterator[str]:
+    files = [unit_file(name) for name in ("lockstep-node@.service", *SERVICES_UNITS)]
+    files += [file for part in parts for file in part.files]
+    yield from map(_put, dict.fromkeys(files))
     yield f"""systemd-sysusers --root="$root/" --inline 'u lockstep - Lockstep {STATE}'"""
-    for name in folders:
-        for file in sorted((venue / name).iterdir()):
-            yield f"put 077 {STATE}/{name}/{file.name} {quote(file.read_text('utf-8'))}"
-        owner = f"Z {STATE}/{name} - lockstep lockstep"
-        yield f"""echo '{owner}' | systemd-tmpfiles --root="$root/" --create -"""
-        config = "services.toml" if name == FOLDER else "node.toml"
-        yield f'"$exchange" config check "$root{STATE}/{name}/{config}" </dev/null'
-    units = [_unit(name) for name in folders]
-    if FOLDER in folders:
-        variables = f"EXCTL_ENDPOINTS={endpoints}\nKEEP_DAYS={KEEP_DAYS}\n"
-        yield f"put 077 /etc/lockstep/backup.env {quote(variables)}"
-        units.append("lockstep-backup.timer")
-    yield f'systemctl --root="$root/" enable {" ".join(units)}'
+    for part in parts:
+        for name, target in part.links:
+            yield _own(target)
+            yield f'ln -sf {target} "$root{part.folder}/{name}"'
+        yield _own(part.folder)
+        yield f'"$exchange" config check "$root{part.folder}/{part.config}" </dev/null'
+    units = " ".join(unit for part in parts for unit in (part.unit, *part.timers))
+    yield f'systemctl --root="$root/" enable {units}'
     yield f'sync -f "$root/etc" "$root{STATE}"/*'
-    yield f'[ -n "$root" ] || {{ systemctl daemon-reload; systemctl start {" ".join(units)}; }}'
+    # The services are ready only once the other hosts run.
+    yield f'[ -n "$root" ] || {{ systemctl daemon-reload; systemctl start --no-block {units}; }}'

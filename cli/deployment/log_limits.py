@@ -28,7 +28,7 @@ def retention_tables(
     nodes: Sequence[ClusterNode], edition: str | None, s3: ObjectStore | None
 ) -> dict[str, dict[str, object]]:
     """The `[retention]` table of each node, by name. Nodes on one machine divide its share."""
-    machines = {node.name: _machine(node) for node in nodes if node.kind != "arbiter"}
+    machines = {node.name: machine_of(node) for node in nodes if node.kind != "arbiter"}
     sharing = Counter(machines.values())
     tables: dict[str, dict[str, object]] = {}
     for name, machine in machines.items():
@@ -38,7 +38,7 @@ def retention_tables(
     return tables
 
 
-def _machine(node: ClusterNode) -> str:
-    """In deploy/compose.yaml, each node's host has the node's name, and all are on one machine."""
+def machine_of(node: ClusterNode) -> str:
+    """A node's host; "" on loopback, and in deploy/compose.yaml, whose hosts have nodes' names."""
     host = parse_address("host", node.api)[0]
     return "" if is_loopback(host) or host == node.name else host

@@ -22,6 +22,9 @@ from exchange.config.node_config import SECRETS_KEY_FILE, load_config
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
 from storage.durable import copy_durably, make_directory, move_durably, write_durably
+from storage.encryption.master_key import master_key
+
+MASTER_KEY = "master.key"
 
 
 def place_nodes(
@@ -52,12 +55,14 @@ def write_cluster(
     retention: Mapping[str, Mapping[str, object]] | None = None,
     complete: Callable[[Path], None] = lambda _: None,
     on_single_copy: str = "continue",
+    encrypts: bool = False,
 ) -> None:
     """Fill a new or empty directory, completely or not at all. Raises OperatorFault.
 
     A shard of `venue` shares its secrets key, and its certificates are added to that one's `pki`.
     The certificates also list `aliases`. `retention` has that table by node name. `complete` adds
-    to the files before they are moved in.
+    to the files before they are moved in. With `encrypts`, the nodes get a master key, which for a
+    shard is that of its venue.
     """
     if directory.exists() and any(directory.iterdir()):
         raise OperatorFault(f"{directory} is not empty, and keys are never overwritten")
@@ -79,20 +84,17 @@ def write_cluster(
                 pki.init(new / PKI_DIR, names, addresses=addresses)
         except (ValueError, pki.PkiError) as error:
             raise OperatorFault(str(error)) from error
+        if encrypts and venue:
+            copy_durably(venue / MASTER_KEY, new / MASTER_KEY)
+        elif encrypts:
+            master_key(str(new / MASTER_KEY)).generate()
         for node in nodes:
-            folder = new / node.name
-            make_directory(folder, pki.DIRECTORY_MODE)
-            for file in ("ca.pem", "crl.pem", f"{node.name}.pem", f"{node.name}.key"):
-                copy_durably(new / PKI_DIR / file, folder / file)
-            if node.kind != "arbiter":
-                replace_text(folder / SECRETS_KEY_FILE, secrets_key)
             settings = _node_settings(
                 node, nodes, cluster_id, metrics_port, edition, on_single_copy=on_single_copy
             )
             if table := (retention or {}).get(node.name):
                 settings["retention"] = table
-            write_durably(folder / "node.toml", tomli_w.dumps(settings).encode())
-            load_config(folder / "node.toml")
+            _write_node(new, node, settings, secrets_key)
         try:
             complete(new)
         except (ValueError, pki.PkiError) as error:  # a name that no certificate can hold
@@ -105,6 +107,22 @@ def write_cluster(
                         copy_durably(issued, venue / PKI_DIR / issued.name)
             else:
                 move_durably(part, directory / part.name)
+
+
+def _write_node(
+    venue: Path, node: ClusterNode, settings: dict[str, object], secrets_key: str
+) -> None:
+    folder = venue / node.name
+    make_directory(folder, pki.DIRECTORY_MODE)
+    for file in ("ca.pem", "crl.pem", f"{node.name}.pem", f"{node.name}.key"):
+        copy_durably(venue / PKI_DIR / file, folder / file)
+    if node.kind != "arbiter":
+        replace_text(folder / SECRETS_KEY_FILE, secrets_key)
+        if (venue / MASTER_KEY).exists():
+            copy_durably(venue / MASTER_KEY, folder / MASTER_KEY)
+            settings["encryption"] = {"key": MASTER_KEY}
+    write_durably(folder / "node.toml", tomli_w.dumps(settings).encode())
+    load_config(folder / "node.toml")
 
 
 def _secrets_key(venue: Path) -> str:

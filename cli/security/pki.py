@@ -158,6 +158,28 @@ def issue(
     return _identity(directory / f"{name}.pem", certificate)
 
 
+def ensure_service(directory: Path, name: str, addresses: Sequence[str]) -> None:
+    """Issue a service's certificate, unless it exists and lists these addresses.
+
+    One that lacks some is replaced by one that lists its own too. Raises as `issue` does.
+    """
+    path = directory / f"{name}.pem"
+    if path.exists():
+        certificate = _read_certificate(path)
+        identity, *listed = _identity(path, certificate).names
+        if identity != f"{SERVICE}:{name}":
+            raise PkiError(f"{path} is of {identity}, but that name is needed for a service")
+        is_complete = {str(_host_name(address).value) for address in addresses} <= set(listed)
+        if is_complete and path.with_suffix(".key").exists():
+            return
+        _authority(directory)  # before anything is moved
+        addresses = list(dict.fromkeys([*listed, *addresses]))
+        make_directory(directory / EARLIER / name)
+        path.rename(directory / EARLIER / name / f"{certificate.serial_number:x}.pem")
+    path.with_suffix(".key").unlink(missing_ok=True)
+    issue(directory, SERVICE, name, addresses=addresses)
+
+
 def renew(old: Path, new: Path, *, days: int = DAYS) -> list[CertificateInfo]:
     """The identities of `old` once more in an empty or new directory, valid from now on.
 

@@ -77,7 +77,7 @@ class Machines(Site):
 
     def install(self, *, with_dr=False):
         """Run the steps of the deployment page; returns their output."""
-        steps = blocks("deployment.md", "## systemd")[0].splitlines()
+        steps = blocks("deployment.md", "### One host for the services")[0].splitlines()
         if with_dr:
             steps[0] = steps[0].replace("a,b,c", "a,b,c,d")
             steps.insert(1, "ssh d sudo sh < prod/install/d.sh")

@@ -10,14 +10,25 @@ import click
 
 from cli.framework.params import EDITION, Whole
 from cli.local.local_exchange import DEFAULT_PORT
+from cli.local.ports import PORT_LAST
 from exchange.errors import OperatorFault
 
 if TYPE_CHECKING:
     from cli.deployment.helm_values import HelmRelease
+    from cli.deployment.object_store import ObjectStore
+    from cli.deployment.service_options import ServiceOptions
     from exchange.config.cluster_config import ClusterNode
 
 SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
 """Short enough for the node name NAME-arbiter."""
+METRICS_OFFSET = 500
+_GOES_WITH = {
+    "database": ("services",),
+    "acme_server": ("services", "public"),
+    "smtp": ("services", "public"),
+    "smtp_password": ("smtp",),
+    "mail_from": ("smtp",),
+}
 
 
 @click.command("init")
@@ -36,8 +47,12 @@ SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
 )
 @click.option(
     "--services",
-    metavar="HOST",
-    help="Also write the services for this host, and a systemd installer for every host.",
+    metavar="HOST,...",
+    help="Also write the services, for these hosts. With two, they share PostgreSQL, which runs "
+    "on the first three of --hosts.",
+)
+@click.option(
+    "--database", default="", metavar="URL", help="Use this existing PostgreSQL cluster instead."
 )
 @click.option(
     "--kubernetes",
@@ -49,7 +64,28 @@ SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
     "public",
     multiple=True,
     metavar="NAME",
-    help="A further DNS name of web and FIX, such as a load balancer's.",
+    help="A further DNS name of web and FIX. From --edition 0.5, Caddy serves it on port 443.",
+)
+@click.option("--acme-server", metavar="URL", help="For Caddy. Default: Let's Encrypt.")
+@click.option("--no-proxy", is_flag=True, help="No Caddy: the public name is a load balancer's.")
+@click.option(
+    "--smtp", metavar="smtp://[USER@]HOST[:PORT]", help="The mail server, which opens sign-up."
+)
+@click.option(
+    "--smtp-password",
+    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    help="A file with the password of that user.",
+)
+@click.option("--mail-from", metavar="ADDRESS", help="Default: support@ and the public name.")
+@click.option(
+    "--template",
+    type=click.Choice(["public", "crypto", "equity"], case_sensitive=False),
+    help="Write venue.toml from this template. Default: public from --edition 0.5, else none.",
+)
+@click.option(
+    "--accept-host-loss",
+    is_flag=True,
+    help="Accept a layout that stops or loses data with one host, which edition 0.5 refuses.",
 )
 @click.option(
     "--port",
@@ -61,7 +97,8 @@ SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
 @click.option(
     "--metrics-port",
     type=Whole(1, 65_400),
-    help="Serve /metrics and /healthz on this port. Default: none.",
+    help="Serve /metrics and /healthz on this port. Default: 500 above --port from --edition 0.5, "
+    "else none.",
 )
 @click.option(
     "--s3",
@@ -99,71 +136,125 @@ def init_command(
     venue: Path | None,
     edition: str | None,
     layout: str | None = None,
+    **options: Any,
 ) -> None:
-    """Write the configs and certificates of a TLS cluster, and an operator's exctl context.
+    """Write the configs and certificates of a TLS venue, and an operator's exctl context.
 
-    It prints how to start the venue. Keep DIRECTORY/pki to
-    yourself: it holds the CA's key. The context becomes current if it is your first.
+    It prints how to start the venue. Keep DIRECTORY private and backed up: it holds the keys. The
+    context becomes current if it is your first.
 
     \b
     Examples:
       exchange init prod --edition 0.5 --hosts a.example.com,b.example.com,c.example.com
-      exchange init prod --edition 0.5 --hosts a,b,c --services c
+      exchange init prod --edition 0.5 --hosts a,b,c --services b,c --public-name example.com
       exchange init prod --kubernetes trading --s3 s3://venue/prod --s3-credentials aws.env
       exchange init s2 --hosts d.example.com,e.example.com,f.example.com --shard-of prod
     """
     from cli.deployment.helm_values import HelmRelease, write_shard_values, write_values
-    from cli.deployment.installers import write_installers
     from cli.deployment.layouts import choose_layout
     from cli.deployment.log_limits import edition_of, retention_tables
     from cli.deployment.object_store import ObjectStore
-    from cli.deployment.service_files import write_services
     from cli.framework.contexts import refuse_taken
-    from cli.local.host_files import place_nodes, write_cluster
+    from cli.local.host_files import MASTER_KEY, place_nodes, write_cluster
 
     _check_options(click.get_current_context().params)
     release = HelmRelease.parse(kubernetes) if kubernetes else None
     chosen = choose_layout(layout, edition, venue)
-    parts = [f"{directory.resolve().name}-{name}" if venue else name for name, _ in chosen.kinds]
-    names = release.hosts(parts) if release else [host.strip() for host in hosts.split(",")]
     root = directory.resolve()
+    parts = [f"{root.name}-{name}" if venue else name for name, _ in chosen.kinds]
+    names = release.hosts(parts) if release else [host.strip() for host in hosts.split(",")]
     nodes = place_nodes(names, port, f"{root.name}-" if venue else "", chosen.kinds)
     refuse_taken(context := context or root.name)
-    services = services and services.strip(" []").lower()
     aliases = release.aliases(parts) if release else []
-    _check_public_names(public, nodes, aliases, services)
     s3 = ObjectStore.parse(s3_url, s3_endpoint, s3_credentials) if s3_url is not None else None
     s3 = s3.of_shard(root.name) if s3 and venue else s3
+    venue_edition = edition_of(venue) if venue else edition
     # The chart writes its own node.toml.
-    limits = {} if release else retention_tables(nodes, edition_of(venue) if venue else edition, s3)
+    is_production = not release and _is_production(venue_edition)
+    limits = {} if release else retention_tables(nodes, venue_edition, s3)
+    setup = _service_options(services, public, s3, options, is_production, is_shard=bool(venue))
+    _check_public_names(public, nodes, aliases, setup.hosts)
+    if is_production and not options["accept_host_loss"]:
+        _check_host_loss(nodes, setup.hosts)
+    deployment = setup.deployment(nodes)
 
     def complete(new: Path) -> None:
-        if s3 and not release:
-            s3.write_environment(new)
         if release and venue:
             write_shard_values(new, release, root.name, parts, chosen)
         elif release:
             write_values(new, release, edition, public, s3, layout=chosen)
-        elif services:
-            write_services(new, nodes, services, public, s3)
-            write_installers(new, nodes, services)
+        else:
+            setup.write(new, nodes, deployment, f"lockstep-{root.name}" if venue else "lockstep")
 
     write_cluster(
         root,
         nodes,
         venue,
-        metrics_port=metrics_port,
+        metrics_port=metrics_port or (_usual_metrics_port(port) if is_production else None),
         edition=edition,
         aliases=aliases,
         retention=limits,
         complete=complete,
         on_single_copy=chosen.on_single_copy,
+        encrypts=is_production and (not venue or (venue / MASTER_KEY).exists()),
     )
     is_first = _add_context(context, nodes, (venue or root).resolve() / "pki")
     _show_next_steps(directory, nodes, release, is_shard=bool(venue))
     if s3:
         _show_s3_steps(directory, release, has_credentials=bool(s3.variables))
     _show_context(context, nodes, root.name if venue else "", is_first=is_first)
+
+
+def _is_production(edition: str | None) -> bool:
+    from exchange.model.venue.editions import EDITIONS, default_of
+
+    return edition in EDITIONS and bool(default_of(edition or "", "init_production"))
+
+
+def _usual_metrics_port(port: int) -> int:
+    """Not 9100, which Prometheus's node exporter has on most hosts."""
+    return port + METRICS_OFFSET if port + 2 * METRICS_OFFSET < PORT_LAST else port - METRICS_OFFSET
+
+
+def _service_options(
+    services: str | None,
+    public: tuple[str, ...],
+    s3: ObjectStore | None,
+    options: dict[str, Any],
+    is_production: bool,
+    *,
+    is_shard: bool,
+) -> ServiceOptions:
+    from cli.deployment.deployment_file import LETS_ENCRYPT
+    from cli.deployment.mail_server import MailServer
+    from cli.deployment.service_options import ServiceOptions
+
+    public = tuple(dict.fromkeys(name.strip().lower() for name in public))
+    has_proxy = is_production and public and not options["no_proxy"]
+    mail = None
+    if options["smtp"]:
+        sender = options["mail_from"] or f"support@{public[0]}"
+        mail = MailServer.parse(options["smtp"], sender, options["smtp_password"])
+    return ServiceOptions(
+        hosts=tuple(host.strip(" []").lower() for host in services.split(",")) if services else (),
+        public=public,
+        database=options["database"],
+        acme_server=options["acme_server"] or (LETS_ENCRYPT if has_proxy else ""),
+        mail=mail,
+        template=options["template"] or ("public" if is_production and not is_shard else ""),
+        s3=s3,
+        backs_up_to_s3=is_production,
+    )
+
+
+def _check_host_loss(nodes: list[ClusterNode], services: tuple[str, ...]) -> None:
+    from cli.deployment.host_loss import single_points
+
+    if problems := single_points(nodes, services):
+        raise click.UsageError(
+            "\n  ".join(["this venue would not survive the loss of one host:", *problems])
+            + "\nTo accept that, pass --accept-host-loss."
+        )
 
 
 def _show_context(context: str, nodes: list[ClusterNode], shard: str, *, is_first: bool) -> None:
@@ -173,6 +264,10 @@ def _show_context(context: str, nodes: list[ClusterNode], shard: str, *, is_firs
         endpoints = ",".join(node.api for node in nodes if node.kind != "arbiter")
         command = f"exctl shard add {shard} {endpoints}"
         click.echo(f"when they run, in the venue's context: {command}")
+
+
+def _flag(option: str) -> str:
+    return "--public-name" if option == "public" else f"--{option.replace('_', '-')}"
 
 
 def _check_options(given: dict[str, Any]) -> None:
@@ -188,6 +283,16 @@ def _check_options(given: dict[str, Any]) -> None:
         raise click.UsageError("--services and --public-name are for the venue, not for a shard")
     if given["public"] and not (given["services"] or given["kubernetes"]):
         raise click.UsageError("--public-name goes with --services or --kubernetes")
+    for option, needed in _GOES_WITH.items():
+        for other in needed if given[option] else ():
+            if not given[other]:
+                raise click.UsageError(f"{_flag(option)} goes with {_flag(other)}")
+    if given["acme_server"] and given["no_proxy"]:
+        raise click.UsageError("--acme-server is for Caddy, which --no-proxy leaves out")
+    if given["template"] and (given["venue"] or given["kubernetes"]):
+        raise click.UsageError(
+            "--template is for a venue on --hosts; use `exctl export --template`"
+        )
     if given["s3_url"] is None and (given["s3_endpoint"] or given["s3_credentials"]):
         raise click.UsageError("--s3-endpoint and --s3-credentials go with --s3")
     if given["s3_url"] and given["venue"] and given["kubernetes"]:
@@ -199,11 +304,11 @@ def _check_options(given: dict[str, Any]) -> None:
 
 
 def _check_public_names(
-    public: tuple[str, ...], nodes: list[ClusterNode], aliases: list[str], services: str | None
+    public: tuple[str, ...], nodes: list[ClusterNode], aliases: list[str], services: tuple[str, ...]
 ) -> None:
     from exchange.config.address import parse_address
 
-    of_nodes = {parse_address("host", node.api)[0] for node in nodes}.union(aliases) - {services}
+    of_nodes = {parse_address("host", node.api)[0] for node in nodes}.union(aliases) - {*services}
     for name in public:
         if name.lower() in of_nodes:
             raise click.UsageError(
@@ -229,12 +334,16 @@ def _add_context(context: str, nodes: list[ClusterNode], keys: Path) -> bool:
 
 
 def _show_s3_steps(directory: Path, release: HelmRelease | None, *, has_credentials: bool) -> None:
-    from cli.deployment.installers import INSTALL_DIR, S3_ENVIRONMENT
+    from cli.deployment.deployment_file import DEPLOYMENT_FILE
+    from cli.deployment.installers import INSTALL_DIR
     from cli.deployment.object_store import ENVIRONMENT_FILE
+    from cli.deployment.venue_parts import S3_ENVIRONMENT
 
     file = directory / ENVIRONMENT_FILE
     if release:
         step = "add --set envSecret=NAME, a Secret with the AWS variables"
+    elif (directory / DEPLOYMENT_FILE).exists() and not (directory / INSTALL_DIR).exists():
+        step = f"fill in {file} first"
     elif (directory / INSTALL_DIR).exists():
         step = f"fill in {S3_ENVIRONMENT} on the hosts and restart the units; for Compose, {file}"
     else:
@@ -247,6 +356,7 @@ def _show_s3_steps(directory: Path, release: HelmRelease | None, *, has_credenti
 def _show_next_steps(
     directory: Path, nodes: list[ClusterNode], release: HelmRelease | None, *, is_shard: bool
 ) -> None:
+    from cli.deployment.deployment_file import DEPLOYMENT_FILE
     from cli.deployment.helm_values import VALUES_FILE
     from cli.deployment.installers import INSTALL_DIR
 
@@ -257,7 +367,10 @@ def _show_next_steps(
     scripts = sorted((directory / INSTALL_DIR).glob("*.sh"))
     for script in scripts:
         click.echo(f"ssh {script.stem} sudo sh < {script}")
-    for node in () if release or scripts else nodes:
+    has_services = (directory / DEPLOYMENT_FILE).exists()
+    if has_services and not scripts:
+        click.echo(f"exchange install {directory} --wheel dist/lockstep_exchange-*.whl")
+    for node in () if release or has_services else nodes:
         click.echo(
             f"{node.api}: copy {directory / node.name} there and run "
             f"`exchange serve --config {node.name}/node.toml`"

@@ -220,6 +220,11 @@ DEFAULTS: Final = {
         _since("0.5", before="arbiter", after="three-copies"),
         "`exchange init` and the chart make three data nodes, which never acknowledge on one copy",
     ),
+    "init_production": EditionDefault(
+        _since("0.5"),
+        "`exchange init` adds encryption, metrics, a venue file and HTTPS, and refuses a layout "
+        "that depends on one host",
+    ),
     "paper_single_listing": EditionDefault(
         _FROM_04, "a paper venue does not also list a recorded perpetual as a spot market"
     ),

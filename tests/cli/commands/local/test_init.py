@@ -154,7 +154,7 @@ def test_a_shard_shares_the_keys_of_its_venue_or_nothing_is_written():
     ],
 )
 def test_the_edition_selects_the_layout_of_a_venue_and_its_shards(options, third, copies, mode):
-    exchange(f"init prod --hosts a,b,c --services c {options}")
+    exchange(f"init prod --hosts a,b,c --services c --accept-host-loss {options}")
     exchange("init s2 --hosts d,e,f --shard-of prod")
     for folder in Path(f"prod/{third}"), Path(f"s2/s2-{third}"):
         cluster = load_config(folder / "node.toml").cluster
@@ -368,7 +368,8 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
     members = "".join(f"m{n},margin,USD,1000\n" for n in range(20))
     Path("members.csv").write_text(f"Name,Type,Currency,Deposit\n{members}")
     port = free_port_pair()
-    init, rest = lines.replace(HOSTS, f"localhost,127.0.0.2,127.0.0.3 --port {port}").split("\n", 1)
+    options = f"--port {port} --accept-host-loss"
+    init, rest = lines.replace(HOSTS, f"localhost,127.0.0.2,127.0.0.3 {options}").split("\n", 1)
     with ExitStack() as processes:
         follow(init, processes)
         for name in "n1", "n2", "n3":
@@ -392,7 +393,9 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
             'key_file = "prod/pki/services.key"\n'
         )
         port, lines = free_port_pair(), commands_of("venue/shards.md", "## Joining clusters")
-        lines = lines.replace("--shard-of", f"--port {port} --shard-of").replace("7001", str(port))
+        lines = lines.replace("--shard-of", f"--port {port} --accept-host-loss --shard-of").replace(
+            "7001", str(port)
+        )
         for number, host in enumerate(MORE_HOSTS.split(","), 4):
             lines = lines.replace(host, f"127.0.0.{number}")
         follow(lines + "exctl shard move S499 --to s2", processes)

@@ -1,0 +1,134 @@
+"""Decide which files an installer writes on a host, and which units it starts or restarts."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import dataclass, field
+from pathlib import PurePosixPath
+from typing import NamedTuple
+
+from cli.deployment.host_parts import UNIT_DIRECTORY, HostFile, HostPart
+from cli.deployment.service_files import PERSONAL_KEY
+from cli.local.host_files import MASTER_KEY
+from exchange.config.node_config import SECRETS_KEY_FILE
+
+CURRENT_RELEASE = "/opt/lockstep"
+DATA_KEYS = frozenset({MASTER_KEY, PERSONAL_KEY, SECRETS_KEY_FILE})
+"""Stored data needs these, so they are never replaced."""
+
+
+@dataclass
+class HostSurvey:
+    """What a host has, as `survey_host` of scripts/host.sh reports it.
+
+    Attributes:
+        release: the folder that /opt/lockstep links to, or that path itself.
+        version: of that release; "" if there is none.
+        files: the SHA-256 of each file of its parts that exists, by path.
+        installed: each SHA-256 and path that an installer has written.
+        started: the fingerprint with which each part was last started.
+        active, with_data, disabled: the parts that run, have data, or an operator has turned off.
+        is_etcd_member: it has etcd's data, or may found the cluster.
+        has_sqlite: the services' stores are not, or not all, in a database.
+        has_backup: an installer has made one there.
+    """
+
+    release: str = CURRENT_RELEASE
+    version: str = ""
+    files: dict[str, str] = field(default_factory=dict)
+    installed: set[tuple[str, str]] = field(default_factory=set)
+    started: dict[str, str] = field(default_factory=dict)
+    active: set[str] = field(default_factory=set)
+    with_data: set[str] = field(default_factory=set)
+    disabled: set[str] = field(default_factory=set)
+    is_etcd_member: bool = False
+    has_sqlite: bool = False
+    has_backup: bool = False
+
+    @classmethod
+    def parse(cls, output: str) -> HostSurvey:
+        """Other lines, such as a login's banner, are ignored."""
+        survey = cls()
+        for line in output.splitlines():
+            match line.split(" ", 2):
+                case ["release", folder]:
+                    survey.release = folder
+                case ["version", version]:
+                    survey.version = version
+                case ["file", digest, path]:
+                    survey.files[path] = digest
+                case ["installed", digest, path]:
+                    survey.installed.add((digest, path))
+                case ["started", fingerprint, name]:
+                    survey.started[name] = fingerprint
+                case ["active", name]:
+                    survey.active.add(name)
+                case ["data", name]:
+                    survey.with_data.add(name)
+                case ["disabled", name]:
+                    survey.disabled.add(name)
+                case ["etcd-member"]:
+                    survey.is_etcd_member = True
+                case ["sqlite"]:
+                    survey.has_sqlite = True
+                case ["backed-up"]:
+                    survey.has_backup = True
+        return survey
+
+
+class PartPlan(NamedTuple):
+    """The changes to one part of a host.
+
+    Attributes:
+        writes: files that are missing, or differ from the venue's and were not edited on the host.
+        kept: paths of the files that differ, and stay.
+        unrecorded: files that equal the venue's, although no installer has noted writing them.
+        release: the folder of the release that it is to run, if it runs Lockstep.
+        fingerprint: of that release and its files.
+        is_outdated: it runs, but with others.
+    """
+
+    part: HostPart
+    writes: tuple[HostFile, ...]
+    kept: tuple[str, ...]
+    unrecorded: tuple[HostFile, ...]
+    release: str
+    fingerprint: str
+    is_stopped: bool
+    is_outdated: bool
+
+
+def plan_part(part: HostPart, survey: HostSurvey, release: str) -> PartPlan:
+    writes, kept, unrecorded = [], [], []
+    release = release if part.config else ""
+    resulting = [release]
+    for file in part.files:
+        digest = file.digest
+        present = survey.files.get(file.path)
+        if present == digest:
+            if (digest, file.path) not in survey.installed:
+                unrecorded.append(file)
+        elif present and not _may_replace(file.path, present, survey):
+            kept.append(file.path)
+            digest = present
+        else:
+            writes.append(file)
+        resulting.append(f"{digest} {file.path}")
+    fingerprint = hashlib.sha256("\n".join(resulting).encode()).hexdigest()
+    is_stopped = part.name not in survey.active
+    is_outdated = not is_stopped and bool(writes or survey.started.get(part.name) != fingerprint)
+    changes = tuple(writes), tuple(kept), tuple(unrecorded)
+    return PartPlan(part, *changes, release, fingerprint, is_stopped, is_outdated)
+
+
+def _may_replace(path: str, digest: str, survey: HostSurvey) -> bool:
+    place = PurePosixPath(path)
+    if place.name in DATA_KEYS:
+        return False
+    if str(place.parent) == UNIT_DIRECTORY:  # an operator changes a unit with drop-ins
+        return True
+    recorded = {recorded_digest for recorded_digest, own in survey.installed if own == path}
+    if recorded:
+        return digest in recorded
+    # The scripts of `exchange init` keep no record, and a revocation must not be left out.
+    return place.suffix in {".pem", ".key"}

@@ -1,0 +1,142 @@
+"""The states in which `exchange install` refuses to go on, because it could lose or split data."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+from cli.deployment.database_cluster import ETCD, POSTGRESQL
+from cli.deployment.deployment_file import DEPLOYMENT_FILE, Deployment
+from cli.deployment.host_plan import CURRENT_RELEASE, HostSurvey, PartPlan
+from cli.deployment.service_files import FOLDER as SERVICES
+
+LOST_HOSTS = '"Losing more than one host" in docs/venue/deployment.md'
+
+
+def changed_hosts(installed: Deployment, wanted: Deployment, *, has_database: bool) -> list[str]:
+    """The edits of deployment.toml that cannot be carried out."""
+    problems = []
+    if installed.database and installed.database != wanted.database:
+        problems.append(
+            f"the database runs on {', '.join(installed.database)}; put these back into "
+            f"{DEPLOYMENT_FILE}, in this order. A new machine takes the name of the one it replaces"
+        )
+    dropped = [host for host in installed.services if host not in wanted.services]
+    if dropped and not has_database:
+        problems.append(f"{dropped[0]} has the services' stores; keep it in {DEPLOYMENT_FILE}")
+    if len(wanted.services) > 1 and not has_database:
+        problems.append(
+            f"services on several hosts need PostgreSQL: name three hosts as `database` in "
+            f"{DEPLOYMENT_FILE}, or your own cluster's URL as `database` in services.toml"
+        )
+    return problems
+
+
+@dataclass(frozen=True, kw_only=True)
+class VenueState:
+    """What the installer has found on the hosts that answer, and what it was asked to do.
+
+    Attributes:
+        installed: the deployment of the last run; None before the first.
+        node_hosts: the host of each voting node, by the node's name.
+        has_database: the services are to use PostgreSQL.
+        restores: nodes and services are not started, as before a restore.
+    """
+
+    deployment: Deployment
+    installed: Deployment | None
+    node_hosts: Mapping[str, str]
+    surveys: Mapping[str, HostSurvey]
+    plans: Mapping[str, Sequence[PartPlan]]
+    has_database: bool
+    restores: bool
+    moves_stores: bool
+    is_forced: bool
+
+    @property
+    def founds_database(self) -> bool:
+        """Whether its hosts are all known to be empty."""
+        hosts = self.deployment.database
+        return bool(hosts) and all(
+            host in self.surveys and not {ETCD, POSTGRESQL} & self.surveys[host].with_data
+            for host in hosts
+        )
+
+    @property
+    def sqlite_hosts(self) -> list[str]:
+        """The hosts whose stores have yet to move to the database."""
+        hosts = self.deployment.services if self.has_database else ()
+        return [host for host in hosts if host in self.surveys and self.surveys[host].has_sqlite]
+
+    def refusals(self) -> list[str]:
+        checks = self._nodes, self._database, self._stores, self._edits, self._hand_installed
+        return [problem for check in checks for problem in check()]
+
+    def _has_data(self, host: str, name: str) -> bool:
+        return host in self.surveys and name in self.surveys[host].with_data
+
+    def _nodes(self) -> Iterator[str]:
+        has_log = any(self._has_data(host, name) for name, host in self.node_hosts.items())
+        if self.installed and not has_log and not self.restores:
+            yield (
+                "this venue was installed before, but no node has data, so an empty venue would "
+                f"take its place. Mount the data volumes, or see {LOST_HOSTS}"
+            )
+
+    def _database(self) -> Iterator[str]:
+        hosts = self.deployment.database
+        if self.founds_database:
+            if self.installed and self.installed.database and not self.restores:
+                yield f"no host has the database. Mount its volumes, or see {LOST_HOSTS}"
+            return
+        lacking = [
+            host
+            for host in hosts
+            if host not in self.surveys or not self.surveys[host].is_etcd_member
+        ]
+        if len(lacking) > 1:
+            yield (
+                f"{' and '.join(lacking)} are empty or do not answer, so the database has no "
+                f"majority. Bring one of them back, or see {LOST_HOSTS}"
+            )
+
+    def _stores(self) -> Iterator[str]:
+        for host in self.sqlite_hosts:
+            if not (self.moves_stores and host in self.plans):
+                yield (
+                    f"the services on {host} have their data in SQLite. To move it to PostgreSQL, "
+                    "which stops them meanwhile, pass --move-stores"
+                )
+        hosts = self.deployment.services
+        silent = [host for host in hosts if host not in self.surveys]
+        if silent and not self.is_forced and not any(self._has_data(x, SERVICES) for x in hosts):
+            yield f"{silent[0]} does not answer, and may have the services' only stores"
+
+    def _edits(self) -> Iterator[str]:
+        """A failback or a longer retention may be in the survivors' files alone."""
+        is_rebuild = any(
+            plan.part.config and not self._has_data(host, plan.part.name)
+            for host, plans in self.plans.items()
+            for plan in plans
+        )
+        if not is_rebuild or self.is_forced or self.restores:
+            return
+        for host, plans in self.plans.items():
+            for path in dict.fromkeys(path for plan in plans for path in plan.kept):
+                yield (
+                    f"{path} was edited on {host}, and an empty host would start without that "
+                    "change. Make it in the venue's directory, or pass --force"
+                )
+
+    def _hand_installed(self) -> Iterator[str]:
+        """A release in /opt/lockstep itself can be moved aside only while no unit runs from it."""
+        for host, plans in self.plans.items():
+            own = [plan for plan in plans if plan.part.config]
+            is_in_place = self.surveys[host].release == CURRENT_RELEASE
+            is_upgrade = any(plan.release != CURRENT_RELEASE for plan in own)
+            stopped = [plan.part.unit for plan in own if plan.is_stopped]
+            if is_in_place and is_upgrade and 0 < len(stopped) < len(own):
+                yield (
+                    f"{host} runs a release that was installed by hand, but not {stopped[0]}. "
+                    "For this upgrade, start or stop all its units; add new ones afterwards"
+                )

@@ -1,0 +1,273 @@
+"""Bring a venue's hosts in line with its directory: install, rebuild, upgrade or reconfigure.
+
+Units that do not run are started first, on all hosts together. Those that run with other files or
+another release are then restarted host by host, each time once the venue has all its copies.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+
+from cli.deployment import venue_parts
+from cli.deployment.database_cluster import ETCD
+from cli.deployment.deployment_file import (
+    INSTALLED_FILE,
+    advertised_deployment,
+    read_deployment,
+    read_installed,
+)
+from cli.deployment.host_plan import HostSurvey, PartPlan, plan_part
+from cli.deployment.https_proxy import PROXY
+from cli.deployment.install_checks import VenueState, changed_hosts
+from cli.deployment.monitoring_files import write_monitoring
+from cli.deployment.remote_host import RemoteHost, release_folder
+from cli.deployment.service_files import FOLDER as SERVICES
+from cli.deployment.venue_watch import VenueWatch
+from exchange import __version__
+from exchange.errors import OperatorFault
+
+PlansByHost = Mapping[RemoteHost, Sequence[PartPlan]]
+GATEWAY_PARTS = SERVICES, PROXY
+
+
+@dataclass(frozen=True, kw_only=True)
+class RolloutOptions:
+    """The options of `exchange install`.
+
+    Attributes:
+        only: the hosts to change; none = all.
+        wheel: the release to install; None = the one that the hosts have.
+        patience_s: how long to wait for the venue to have all its copies.
+        restores: start no node or service.
+        is_forced: wait for no copies, and take no backup first.
+    """
+
+    only: Sequence[str] = ()
+    wheel: Path | None = None
+    patience_s: float = 600
+    restores: bool = False
+    moves_stores: bool = False
+    is_forced: bool = False
+
+
+class Rollout:
+    """One run of `exchange install`. It can be interrupted and run again at any point.
+
+    `report` gets each step as a line. The constructor and the methods raise OperatorFault.
+    """
+
+    def __init__(self, venue: Path, options: RolloutOptions, report: Callable[[str], None]) -> None:
+        self._venue = venue
+        self._options = options
+        self._report = report
+        configs = venue_parts.read_nodes(venue)
+        self._nodes = venue_parts.cluster_nodes(configs)
+        self._deployment = read_deployment(venue)
+        self._installed = read_installed(venue)
+        self._database_url = venue_parts.database_of(venue, self._deployment)
+        earlier = self._installed or advertised_deployment(venue)
+        _refuse(changed_hosts(earlier, self._deployment, has_database=bool(self._database_url)))
+        venue_parts.ensure_certificates(venue, self._deployment, is_new=not earlier.database)
+        parts = venue_parts.parts_by_host(venue, self._nodes, self._deployment)
+        if unknown := [name for name in options.only if name not in parts]:
+            raise OperatorFault(f"{unknown[0]!r} is no host of {venue}; it has {', '.join(parts)}")
+        write_monitoring(venue, configs, self._deployment)
+        self._all_hosts = {name: RemoteHost(name, own) for name, own in parts.items()}
+        self._hosts = [self._all_hosts[name] for name in options.only or parts]
+        self._surveys: dict[str, HostSurvey] = {}
+        self._survey()
+        database = [self._all_hosts[name] for name in self._deployment.database]
+        answering = [host for host in database if host.name in self._surveys]
+        self._watch = VenueWatch(venue, self._nodes, answering, options.patience_s, report)
+        self._check_release()
+        _refuse(self._state().refusals())
+
+    def show_changes(self) -> None:
+        """Report what `run` would do."""
+        for host in self._hosts:
+            plans = self._plans(host)
+            for path in dict.fromkeys(file.path for plan in plans for file in plan.writes):
+                self._report(f"{host.name}: would write {path}")
+            for plan in plans:
+                if plan.is_stopped or plan.is_outdated:
+                    verb = "start" if plan.is_stopped else "restart"
+                    self._report(f"{host.name}: would {verb} {plan.part.unit}")
+        self._report_exceptions()
+
+    def run(self) -> None:
+        state = self._state()
+        self._report(f"installing packages on {', '.join(host.name for host in self._hosts)}")
+        with ThreadPoolExecutor(len(self._hosts)) as threads:
+            list(threads.map(self._prepare, self._hosts))
+        self._back_up_first(state)
+        if state.founds_database:
+            for name in self._deployment.database:
+                self._all_hosts[name].allow_founding(ETCD)
+        self._start_stopped(gateways=False)
+        if not self._options.restores:
+            for name in state.sqlite_hosts:
+                self._move_stores(self._all_hosts[name])
+        self._start_stopped(gateways=True)
+        if not self._options.restores:
+            self._restart_outdated()
+            self._await_all_copies()
+            self._deployment.save(self._venue, INSTALLED_FILE)
+            self._make_first_backups()
+        self._report_exceptions()
+
+    def _survey(self) -> None:
+        """A host that is not to be changed may be down."""
+        self._surveys = {}
+        for name, host in self._all_hosts.items():
+            try:
+                self._surveys[name] = host.survey()
+            except OperatorFault:
+                if host in self._hosts:
+                    raise
+
+    def _state(self) -> VenueState:
+        voters = [node for node in self._nodes if node.kind != "dr"]
+        return VenueState(
+            deployment=self._deployment,
+            installed=self._installed,
+            node_hosts={node.name: venue_parts.host_of(node) for node in voters},
+            surveys=self._surveys,
+            plans={host.name: self._plans(host) for host in self._hosts},
+            has_database=bool(self._database_url),
+            restores=self._options.restores,
+            moves_stores=self._options.moves_stores,
+            is_forced=self._options.is_forced,
+        )
+
+    def _release(self, host: RemoteHost) -> str:
+        wheel = self._options.wheel
+        return release_folder(wheel) if wheel else self._surveys[host.name].release
+
+    def _plans(self, host: RemoteHost) -> list[PartPlan]:
+        survey = self._surveys[host.name]
+        parts = [part for part in host.parts if part.name not in survey.disabled]
+        return [plan_part(part, survey, self._release(host)) for part in parts]
+
+    def _check_release(self) -> None:
+        """The units come from this program, and must fit the release that they start."""
+        if self._options.wheel:
+            return
+        for host in self._hosts:
+            if (version := self._surveys[host.name].version) != __version__:
+                state = f"release {version}" if version else "no Lockstep"
+                raise OperatorFault(
+                    f"{host.name} has {state}; give --wheel with the wheel of {__version__}, "
+                    "which `make wheel` builds"
+                )
+
+    def _prepare(self, host: RemoteHost) -> None:
+        host.install_software(self._options.wheel)
+        host.record_as_ours([file for plan in self._plans(host) for file in plan.unrecorded])
+
+    def _back_up_first(self, state: VenueState) -> None:
+        """A new release migrates the stores, and the old one may then refuse them."""
+        wheel = self._options.wheel
+        for name in self._deployment.services:
+            survey = self._surveys.get(name)
+            if self._options.is_forced or not survey or SERVICES not in survey.active:
+                continue
+            if name in state.sqlite_hosts or (wheel and survey.release != release_folder(wheel)):
+                self._report(f"{name}: making a backup first")
+                self._all_hosts[name].back_up()
+                return
+
+    def _start_stopped(self, *, gateways: bool) -> None:
+        """The nodes and the database first, and in a second call the services and their proxy."""
+        starting = {}
+        for host in self._hosts:
+            plans = [
+                plan
+                for plan in self._plans(host)
+                if plan.is_stopped and gateways == (plan.part.name in GATEWAY_PARTS)
+            ]
+            if plans:
+                host.put_in_place(plans)
+            if plans := [
+                plan for plan in plans if not (self._options.restores and plan.part.config)
+            ]:
+                self._report(f"{host.name}: starting {_names(plans)}")
+                starting[host] = plans
+        _start_together(starting)
+        if starting and not gateways:
+            self._await_service()
+        self._survey()
+
+    def _move_stores(self, host: RemoteHost) -> None:
+        self._report(f"{host.name}: stopping the services, and moving their stores")
+        (plan,) = (plan for plan in self._plans(host) if plan.part.name == SERVICES)
+        self._watch.await_database(needs_all=True)
+        host.move_stores(plan, self._database_url)
+        self._survey()
+
+    def _restart_outdated(self) -> None:
+        for host in self._hosts:
+            plans = [plan for plan in self._plans(host) if plan.is_outdated]
+            if not plans:
+                continue
+            if not self._options.is_forced:
+                self._watch.await_all_copies(len(self._deployment.services))
+                self._watch.hand_over_from([plan.part.name for plan in plans])
+            self._report(f"{host.name}: restarting {_names(plans)}")
+            host.put_in_place(plans)
+            _start_together({host: plans})
+
+    def _await_service(self) -> None:
+        if not self._options.is_forced:
+            self._watch.await_database(needs_all=False)
+            if not self._options.restores:
+                self._watch.await_primary()
+
+    def _await_all_copies(self) -> None:
+        """Unless a host is down, or a unit is left off."""
+        is_whole = len(self._surveys) == len(self._all_hosts)
+        is_whole = is_whole and not any(survey.disabled for survey in self._surveys.values())
+        if is_whole and not self._options.is_forced:
+            self._watch.await_all_copies(len(self._deployment.services))
+
+    def _make_first_backups(self) -> None:
+        for host in self._hosts:
+            survey = self._surveys[host.name]
+            if SERVICES in survey.active and not (survey.has_backup or self._options.is_forced):
+                self._report(f"{host.name}: making its first backup")
+                host.back_up()
+
+    def _report_exceptions(self) -> None:
+        for host in self._hosts:
+            for name in sorted(self._surveys[host.name].disabled):
+                self._report(f"{host.name}: left {name} alone, because its unit is disabled")
+            for path in dict.fromkeys(path for plan in self._plans(host) for path in plan.kept):
+                self._report(
+                    f"{host.name}: NOT REPLACED: {path} was edited there. To take the venue's, "
+                    "delete it and run this again"
+                )
+        for name in self._installed.services if self._installed else ():
+            if name not in self._deployment.services:
+                units = f"{venue_parts.SERVICES_UNIT} {venue_parts.BACKUP_TIMER} lockstep-{PROXY}"
+                self._report(
+                    f"{name}: to retire its services, run: systemctl disable --now {units}"
+                )
+
+
+def _refuse(problems: Sequence[str]) -> None:
+    if problems:
+        raise OperatorFault("\n  ".join(["nothing was changed:", *problems]))
+
+
+def _names(plans: Sequence[PartPlan]) -> str:
+    return ", ".join(plan.part.name for plan in plans)
+
+
+def _start_together(starting: PlansByHost) -> None:
+    """A member of etcd, and the services, are ready only once other hosts run."""
+    for host, plans in starting.items():
+        host.start(plans)
+    for host, plans in starting.items():
+        host.await_started(plans)

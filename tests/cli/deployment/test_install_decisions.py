@@ -1,0 +1,110 @@
+"""Which files `exchange install` replaces, and in which states of the hosts it refuses to go on."""
+
+from __future__ import annotations
+
+from itertools import product
+
+import pytest
+
+from cli.deployment.deployment_file import Deployment
+from cli.deployment.host_parts import HostFile, HostPart
+from cli.deployment.host_plan import HostSurvey, plan_part
+from cli.deployment.install_checks import VenueState
+
+DEPLOYMENT = Deployment(services=("b", "c"), database=("a", "b", "c"))
+NODES = {"n1": "a", "n2": "b", "n3": "c"}
+
+
+def plan_for(path, *, on_host, recorded, active=True):
+    """The venue has the content b"new"."""
+    part = HostPart("n1", "unit", "lockstep", (HostFile(path, b"new"),), config="node.toml")
+    survey = HostSurvey(
+        files={path: HostFile(path, on_host).digest},
+        installed={(HostFile(path, content).digest, path) for content in recorded},
+        active={"n1"} if active else set(),
+    )
+    return plan_part(part, survey, "/opt/release")
+
+
+@pytest.mark.parametrize(
+    ("name", "recorded", "is_replaced"),
+    [
+        ("/var/lib/lockstep/n1/node.toml", [b"old"], True),
+        ("/var/lib/lockstep/n1/node.toml", [b"older"], False),
+        ("/var/lib/lockstep/n1/node.toml", [], False),
+        ("/var/lib/lockstep/n1/crl.pem", [], True),
+        ("/var/lib/lockstep/n1/crl.pem", [b"older"], False),
+        ("/var/lib/lockstep/n1/secrets.key", [b"old"], False),
+        ("/var/lib/lockstep/services/personal.key", [], False),
+        ("/etc/lockstep/master.key", [b"old"], False),
+        ("/etc/systemd/system/lockstep-node@.service", [], True),
+        ("/etc/systemd/system/lockstep-services.service.d/s3.conf", [], False),
+    ],
+)
+def test_only_our_own_files_are_replaced_and_never_a_key_of_the_data(name, recorded, is_replaced):
+    plan = plan_for(name, on_host=b"old", recorded=recorded)
+
+    assert bool(plan.writes) is is_replaced
+    assert plan.kept == (() if is_replaced else (name,))
+
+
+def test_a_unit_is_restarted_after_a_run_that_only_wrote_its_files():
+    plan = plan_for("/x/node.toml", on_host=b"new", recorded=[])
+
+    assert plan.is_outdated
+    assert not plan.writes
+    assert plan.unrecorded == plan.part.files
+
+
+def state_of(conditions, **changes):
+    """Each of the hosts a, b and c is "whole", "empty" or "down"."""
+    surveys = {}
+    for (node, host), condition in zip(NODES.items(), conditions, strict=True):
+        if condition != "down":
+            parts = {node, "etcd", "postgresql", "services"} if condition == "whole" else set()
+            surveys[host] = HostSurvey(with_data=parts, is_etcd_member=bool(parts))
+    facts = {"deployment": DEPLOYMENT, "installed": DEPLOYMENT, "node_hosts": NODES, "plans": {}}
+    facts |= {"restores": False, "moves_stores": False, "is_forced": False} | changes
+    return VenueState(surveys=surveys, has_database=True, **facts)
+
+
+@pytest.mark.parametrize("is_forced", [False, True])
+def test_an_installed_venue_is_touched_only_while_a_majority_has_its_data(is_forced):
+    for conditions in product(("whole", "empty", "down"), repeat=3):
+        state = state_of(conditions, is_forced=is_forced)
+        assert bool(state.refusals()) is (conditions.count("whole") < 2), conditions
+
+
+@pytest.mark.parametrize("changes", [{"installed": None}, {"restores": True}])
+def test_a_database_is_founded_only_on_three_empty_hosts(changes):
+    for conditions in product(("whole", "empty", "down"), repeat=3):
+        state = state_of(conditions, **changes)
+        assert state.founds_database is (conditions == ("empty",) * 3)
+    assert not state_of(("empty",) * 3, **changes).refusals()
+
+
+def test_an_interrupted_founding_goes_on():
+    state = state_of(("empty",) * 3, installed=None)
+    state.surveys["a"].is_etcd_member = True
+    assert state.founds_database
+    assert not state.refusals()
+
+
+def test_services_never_start_on_a_database_that_lacks_their_stores():
+    def refusals(**changes):
+        state = state_of(("whole",) * 3, **changes)
+        state.surveys["c"].has_sqlite = True
+        return state.refusals()
+
+    assert "--move-stores" in refusals(plans={"c": []}, is_forced=True)[0]
+    assert refusals(plans={"b": []}, moves_stores=True)
+    assert not refusals(plans={"c": []}, moves_stores=True)
+
+
+def test_a_host_is_not_rebuilt_without_what_was_edited_on_the_others():
+    edited = plan_for("/x/node.toml", on_host=b"generation = 2", recorded=[b"new"])
+    stopped = plan_for("/x/node.toml", on_host=b"new", recorded=[], active=False)
+    plans = {"a": [edited], "b": [stopped]}
+
+    assert "was edited on a" in state_of(("whole", "empty", "whole"), plans=plans).refusals()[0]
+    assert not state_of(("whole", "empty", "whole"), plans=plans, is_forced=True).refusals()

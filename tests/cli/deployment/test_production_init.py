@@ -1,0 +1,155 @@
+"""What `exchange init` writes and refuses under edition 0.5, for a venue that survives a host."""
+
+from __future__ import annotations
+
+import json
+import tomllib
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+from sqlalchemy import make_url
+
+from cli.deployment import venue_parts
+from cli.deployment.deployment_file import read_deployment
+from cli.exchange import main
+from cli.security import pki
+
+THREE = "--edition 0.5 --hosts a.test,b.test,c.test"
+WHOLE = f"{THREE} --services b.test,c.test --public-name exchange.test"
+PROD = Path("prod")
+
+
+@pytest.fixture(autouse=True)
+def desk(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("EXCTL_CONFIG", str(tmp_path / "exctl.toml"))
+
+
+def exchange(words):
+    return CliRunner().invoke(main, words.split())
+
+
+def files_by_host():
+    nodes = venue_parts.cluster_nodes(venue_parts.read_nodes(PROD))
+    parts = venue_parts.parts_by_host(PROD, nodes, read_deployment(PROD))
+    return {
+        host: {file.path.removeprefix("/var/lib/lockstep/"): file for x in own for file in x.files}
+        for host, own in parts.items()
+    }
+
+
+def test_every_key_and_service_is_on_two_hosts_and_no_authority_on_any():
+    Path("password").write_text("hunter2\n")
+    result = exchange(f"init prod {WHOLE} --smtp smtps://me@mail.test --smtp-password password")
+    assert "exchange install prod --wheel" in result.output
+    hosts = files_by_host()
+
+    for name in "master.key", "personal.key", "secrets.key", "services.toml", "Caddyfile":
+        holders = [host for host, own in hosts.items() if any(x.endswith(name) for x in own)]
+        assert len(holders) >= 2, name
+    authorities = {path.read_bytes() for path in PROD.glob("*/ca.key")}
+    everything = [file for own in hosts.values() for file in own.values()]
+    assert len(authorities) == 2
+    assert authorities.isdisjoint(file.content for file in everything)
+    assert all(
+        file.mode == 0o600 for file in everything if not file.path.startswith("/etc/systemd")
+    )
+
+    settings = tomllib.loads(hosts["c.test"]["services/services.toml"].content.decode())
+    assert settings["advertise_host"] == "c.test"
+    assert settings["identity"]["smtp"]["security"] == "tls"
+    assert settings["identity"]["sign_up"] == {"member": "retail"}
+    assert len(make_url(settings["database"]).query["host"]) == 3
+    cluster = json.loads(hosts["a.test"]["postgresql/patroni.yml"].content)["bootstrap"]["dcs"]
+    assert cluster["synchronous_mode"] is cluster["synchronous_mode_strict"] is True
+    (scraped,) = json.loads((PROD / "monitoring/lockstep.json").read_text())
+    assert len(scraped["targets"]) == 5
+    checked = exchange("config check prod/n1/node.toml prod/services/services.toml prod/venue.toml")
+    assert checked.exit_code == 0, checked.output
+
+
+def test_an_existing_cluster_and_a_load_balancer_replace_patroni_and_caddy():
+    exchange(f"init prod {WHOLE} --no-proxy --database postgresql://me@db.test/venue --s3 s3://b/v")
+    own = files_by_host()["b.test"]
+
+    assert not [path for path in own if path.startswith(("etcd", "postgresql", "proxy"))]
+    assert b'database = "postgresql://me@db.test/venue"' in own["services/services.toml"].content
+    assert b"BACKUP=s3://b/v/backups\n" in own["/etc/lockstep/backup.env"].content
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        (f"{THREE} --services c.test", "only c.test runs the services"),
+        ("--edition 0.5 --hosts a,a,b", "2 of the 3 voting nodes are on a"),
+        ("--edition 0.5 --hosts localhost,127.0.0.2,127.0.0.3", "on one machine"),
+        ("--hosts a,a,b --services a,b", "need PostgreSQL"),
+        (f"{THREE} --services b.test,b.test --accept-host-loss", "names b.test twice"),
+        (f"{THREE} --services b.test,", "'' is not an IP address"),
+        (f"{WHOLE} --database sqlite:///x", "must start with postgresql://"),
+        (f"{WHOLE} --database postgresql://me@localhost/x", "a database to itself"),
+        (f"{WHOLE} --public-name 192.0.2.1", "ACME certifies DNS names"),
+        (f"{WHOLE} --acme-server http://acme.test", "starts with https://"),
+        (f"{WHOLE} --smtp smtp://me:hunter2@mail.test", "takes no password"),
+        (f"{WHOLE} --smtp smtp://me@mail.test", "go together"),
+        (f"{WHOLE} --smtp mail.test --mail-from nobody", "sender"),
+        (f"{THREE} --smtp mail.test", "--smtp goes with --services"),
+    ],
+)
+def test_a_refusal_names_the_fault_and_writes_nothing(options, message):
+    result = exchange(f"init prod {options}")
+
+    assert result.exit_code
+    assert message in result.output
+    assert "hunter2" not in result.output
+    assert not PROD.exists()
+
+
+def test_one_host_can_be_accepted_and_older_editions_get_nothing_new():
+    assert exchange(f"init prod {THREE} --services c.test --accept-host-loss").exit_code == 0
+    assert (PROD / "install/c.test.sh").exists()
+    exchange("init old --edition 0.4 --hosts a,a,b --services b --public-name exchange.test")
+
+    assert not {"encryption", "metrics_listen"} & {
+        *tomllib.loads(Path("old/n1/node.toml").read_text())
+    }
+    assert not {"monitoring", "venue.toml", "master.key"} & {x.name for x in Path("old").iterdir()}
+    assert Path("old/install/b.sh").exists()
+
+
+def test_a_further_host_gets_into_the_certificate_and_the_old_one_can_be_revoked():
+    exchange(f"init prod {WHOLE}")
+    pki.ensure_service(PROD / "pki", "gateway", ["d.test"])
+    (gateway,) = (row for row in pki.show(PROD / "pki") if row.path.stem == "gateway")
+
+    assert {"b.test", "d.test", "exchange.test"} <= {*gateway.names}
+    assert len(list((PROD / "pki/earlier/gateway").iterdir())) == 1
+    assert files_by_host()["b.test"]["services/gateway.pem"].content == gateway.path.read_bytes()
+
+
+@pytest.mark.parametrize(
+    ("edit", "message"),
+    [
+        (('"a.test",\n    "b.test",', '"b.test",\n    "a.test",'), "in this order"),
+        (('    "a.test",\n', ""), "database needs 3 hosts"),
+        (("keep_days", "keep_day"), "keep_day"),
+    ],
+)
+def test_install_refuses_an_edit_before_it_calls_a_host(edit, message, monkeypatch):
+    exchange(f"init prod {WHOLE}")
+    read_deployment(PROD).save(PROD, "installed.toml")
+    (PROD / "deployment.toml").write_text((PROD / "deployment.toml").read_text().replace(*edit))
+    monkeypatch.setenv("PATH", "")
+
+    assert message in exchange("install prod").output
+
+
+def test_install_makes_no_second_authority_for_a_running_database(monkeypatch):
+    exchange(f"init prod {WHOLE}")
+    read_deployment(PROD).save(PROD, "installed.toml")
+    (PROD / "database-pki").rename("elsewhere")
+    monkeypatch.setenv("PATH", "")
+
+    assert "restore it from your copy" in exchange("install prod").output
+    assert not (PROD / "database-pki").exists()
