@@ -77,7 +77,7 @@ wheel: $(ALL_PACKAGES) ## build a manylinux wheel with the native modules, and t
 	@ls -t dist/*.whl | sed -n '1,2s/^/wheel: /p'
 
 ##@ Check
-.PHONY: check-all test-releases test-root clients adversaries debian-packages sanitize-build sanitize-threads
+.PHONY: check-all guests test-releases test-root clients adversaries debian-packages sanitize-build sanitize-threads
 .PHONY: test test-rest test-full test-slow releases test-day judges conformance conformance-hosts image bots e2e-long bench sim outages chaos chaos-netns chaos-power fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
 test: $(STAMP) ## the quick tests; AREA=clearing runs all tests of an area instead
 	$(PYTEST) $(if $(AREA),--area="$(AREA)",--tier=quick) $(ARGS)
@@ -128,6 +128,9 @@ conformance-hosts: $(STAMP) judges ## the same for deployment, clocks and the se
 
 image: $(STAMP) ## run the Dockerfile's steps in debootstrap roots; needs root and micromamba, and compiles
 	$(BIN)/python -m pytest -m conformance $(IMAGE) $(ARGS)
+
+guests: $(STAMP) ## install, upgrade and rebuild a venue on three Debian guests under systemd; needs root
+	$(BIN)/python -m pytest -m guests -p no:randomly --capture=no tests/guests $(ARGS)
 
 clients: $(STAMP) judges ## one conformance test for each outside client and server
 	$(BIN)/python -m pytest -n 2 --dist worksteal -m "conformance and covers" tests/conformance $(addprefix --ignore=,$(HOSTS)) $(ARGS)

@@ -12,7 +12,7 @@ from pathlib import Path, PurePosixPath
 
 import pytest
 
-OPT_IN = ("slow", "conformance", "bots", "long", "root", "bench")
+OPT_IN = ("slow", "conformance", "bots", "guests", "long", "root", "bench")
 """A test with one of these markers runs only if `-m` names the marker."""
 
 
