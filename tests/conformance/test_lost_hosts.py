@@ -11,7 +11,7 @@ import random
 import shutil
 import subprocess
 import sys
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from decimal import Decimal
 
 import psycopg
@@ -20,7 +20,7 @@ import tomli_w
 from aiohttp import test_utils, web
 
 from cli.local.ports import free_port
-from exchange.node_api.servicers.runtime import runtime_servicer
+from exchange.client import ClientError
 from exchange.rpc.access.sealed_secrets import create_key_file
 from exchange.services.funding.liabilities.sum_tree import verify
 from exchange.services.runtime.definition import choose_services
@@ -34,6 +34,7 @@ from tests.waiting import eventually
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(900)]
 
+ORDER = "35=D|55=@|54=1|38=1|40=2|44=1|11="
 LOSSES = 3
 ACTIONS_PER_ROUND = 8
 EXCHANGE = sys.executable, "-m", "cli.exchange", "service"
@@ -72,8 +73,9 @@ class Search:
         self.audit_key = self.trader = None
 
     async def begin(self):
-        v = self.v
+        v, self.desk.wallet.received = self.v, Decimal(0)
         self.ann = self.desk.ann = v.client(token=await self.desk.furnish())
+        await self.desk.terms(auto_limit="1000")
         self.trader = Trader("", await v.api_key("bob"), "BOB")
         await exctl(v, "audit", "key", "--out", v.path / "first-keys")
         self.audit_key = await exctl(v, "audit", "key")
@@ -90,6 +92,7 @@ class Search:
         await action(f"n{self.count}")
 
     async def deposit(self, name):
+        self.desk.wallet.received += 50
         await self.desk.report(incoming(name, "50"))
         self.cash += 50
 
@@ -123,7 +126,7 @@ class Search:
 
     async def send_order(self, name):
         await self.log_on()
-        await self.trader.ask(f"35=D|55=@|54=1|38=1|40=2|44=1|11={name}", f"150=0|11={name}")
+        await self.trader.ask(f"{ORDER}{name}", f"150=0|11={name}")
         self.orders.append(name)
         await self.trader.logout()
 
@@ -141,6 +144,30 @@ class Search:
         await self.v.admin.halt(name, symbol="XYZ")
         await self.v.admin.resume("over", symbol="XYZ")
         self.halts.append(name)
+
+    async def destroy(self, host):
+        """Kill a host under an order and a withdrawal, whose senders then try the other."""
+        self.count += 1
+        name = f"n{self.count}"
+        self.trader.address = host.fix
+        await self.trader.logon()
+
+        async def withdrawn():
+            with suppress(ClientError):
+                return await self.desk.withdraw("1", request_id=name)
+
+        withdrawal = asyncio.create_task(eventually(withdrawn, seconds=180, every=0.3))
+        self.trader.send(f"{ORDER}{name}")
+        await asyncio.sleep(self.random.choice([0, 0.002, 0.01, 0.03, 0.1]))
+        host.kill()
+        shutil.rmtree(host.data)
+        await self.trader.ended()
+        await self.log_on()
+        await self.trader.expect(f"150=0|11={name}")
+        await self.trader.logout()
+        self.orders.append(name)
+        self.withdrawals.append(await withdrawal)
+        self.cash -= 1
 
     async def settled(self):
         """Wait for every service on each living host, and return the active audit's host."""
@@ -183,6 +210,8 @@ class Search:
         files = [auditor.data / "audit/segments" / name for name in self.segments]
         await eventually(lambda: all(path.exists() for path in files))
         assert {path.name: path.read_bytes() for path in files} == self.segments
+        resting = await v.client("bob").list_orders(live_only=True)
+        assert sorted(order.cl_ord_id for order in resting) == sorted(self.orders)
         await self.compare_fix()
 
     async def has_paid(self):
@@ -230,10 +259,7 @@ def shared_settings(v, wallet, receiver):
 
 
 @pytest.mark.parametrize(("seed", "begins_on_sqlite"), [(1, False), (2, True)])
-async def test_nothing_acknowledged_is_lost_or_doubled(
-    tmp_path, monkeypatch, seed, begins_on_sqlite
-):
-    monkeypatch.setattr(runtime_servicer, "LEASE_S", 8.0)
+async def test_nothing_acknowledged_is_lost_or_doubled(tmp_path, seed, begins_on_sqlite):
     with postgres() as url:
         async with (
             wallet_server(tmp_path) as wallet,
@@ -262,8 +288,7 @@ async def test_nothing_acknowledged_is_lost_or_doubled(
                 for action in search.random.choices(search.actions, k=ACTIONS_PER_ROUND):
                     await search.do(action)
                 lost = search.random.choice([active, active, *hosts])
-                lost.kill()
-                shutil.rmtree(lost.data)
+                await search.destroy(lost)
                 if search.random.random() < 0.5:
                     await search.compare()
                 lost.start()
@@ -275,3 +300,26 @@ async def test_nothing_acknowledged_is_lost_or_doubled(
         with psycopg.connect(url) as db:
             ((sealed,),) = db.execute("SELECT content FROM service_files WHERE name ~ 'keys'")
         assert b"seed" not in sealed
+
+
+async def test_a_gateway_with_an_empty_disk_has_the_notices_and_the_position(tmp_path):
+    def stored(name):
+        with psycopg.connect(url) as db:
+            return db.execute(
+                "SELECT content FROM service_files WHERE name = %s", [name]
+            ).fetchone()
+
+    with postgres() as url:
+        async with venue(tmp_path, "fix", config={"database": url}) as v:
+            await v.context("fix").notice("look at this")
+            await eventually(lambda: stored("notices.json"))
+            await v.admin.create_account("alice", "an-event")
+            await eventually(lambda: stored("seen-0"))
+            await v.host.stop()
+            with psycopg.connect(url) as db:  # as if the log had been further before
+                db.execute("UPDATE service_files SET content = '[9000000,1]' WHERE name = 'seen-0'")
+            v.host = await v.start_services("fix", config={"database": url, "data_dir": "new"})
+            await eventually(lambda: len(v.context("fix").notices.current()) == 2)
+            earlier, later = v.context("fix").notices.current()
+            assert earlier == "look at this"
+            assert "went back without a fork" in later
