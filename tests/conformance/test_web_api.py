@@ -13,6 +13,7 @@ from exchange.client.messages import AccountLimits, FeeSchedule
 from exchange.model.venue.editions import NEWEST_EDITION
 from tests.conformance.isolation import run_isolated
 from tests.conformance.judges import judge_python, program
+from tests.effort import often
 from tests.web_rig import web_venue
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(400)]
@@ -77,7 +78,7 @@ async def test_schemathesis_finds_the_api_as_documented(tmp_path, monkeypatch):
         alice = await rig.http("alice", operator="ops", scopes=("trade", "operate"))
         await alice.order("BUY", 10, 100)
         await rig.client("bob").submit_order("ABC", "sell", 4, "100")
-        options = "--phases=examples,fuzzing -n8 --generation-deterministic"
+        options = f"--phases=examples,fuzzing -n{often(4, thorough=8)} --generation-deterministic"
 
         await run(
             schemathesis,
