@@ -1,6 +1,8 @@
 """PostgreSQL on three hosts, with Patroni and etcd, in strict synchronous mode.
 
-They have a certificate authority of their own, because members hold certificates of the venue's.
+PostgreSQL has a certificate authority of its own, because members hold certificates of the venue's.
+etcd has another, because it admits every certificate of its authority, and whoever can write to it
+controls PostgreSQL's settings.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ from cli.local.host_files import listen_address
 from cli.security import pki
 from exchange.config.address import join_address
 
-PKI_DIR = "database-pki"
+PKI_DIR, ETCD_PKI_DIR = "database-pki", "etcd-pki"
 SERVER, CLIENT, SCRAPER = "database", "services", "prometheus"
 ETCD, POSTGRESQL = "etcd", "postgresql"
 POSTGRESQL_PORT, PATRONI_PORT = 5432, 8008
@@ -57,12 +59,14 @@ _CLUSTER_SETTINGS = {
 
 
 def ensure_certificates(venue: Path, hosts: Sequence[str], *, is_new: bool) -> None:
-    """Make those that are missing; the authority only for a new database. Raises PkiError."""
-    authority = venue / PKI_DIR
-    if is_new and not authority.exists():
-        pki.init(authority, [], operators=[CLIENT])
-    pki.ensure_service(authority, SERVER, [*hosts, "localhost", "127.0.0.1"])
-    pki.ensure_service(authority, SCRAPER, [])
+    """Make those that are missing; the authorities only for a new database. Raises PkiError."""
+    for folder, clients in (PKI_DIR, [CLIENT]), (ETCD_PKI_DIR, []):
+        if is_new and not (venue / folder).exists():
+            pki.init(venue / folder, [], operators=clients)
+    names = [*hosts, "localhost", "127.0.0.1"]
+    pki.ensure_service(venue / PKI_DIR, SERVER, names)
+    pki.ensure_service(venue / PKI_DIR, SCRAPER, [])
+    pki.ensure_service(venue / ETCD_PKI_DIR, ETCD, names)
 
 
 def database_url(hosts: Sequence[str]) -> str:
@@ -87,11 +91,14 @@ def database_parts(venue: Path, host: str, hosts: Sequence[str]) -> list[HostPar
     certificates = read_texts(venue / PKI_DIR, ["ca.pem", f"{SERVER}.pem", f"{SERVER}.key"])
     # A renewal keeps the authority's key, so the members agree on this while they are restarted.
     password = hmac.new((venue / PKI_DIR / "ca.key").read_bytes(), b"patroni", "sha256").hexdigest()
-    etcd_files = certificates | {
+    etcd_certificates = read_texts(venue / ETCD_PKI_DIR, [f"{ETCD}.pem", f"{ETCD}.key"])
+    etcd_certificates["etcd-ca.pem"] = (venue / ETCD_PKI_DIR / "ca.pem").read_text("utf-8")
+    etcd_files = etcd_certificates | {
         "etcd.env": _etcd_environment(host, hosts),
         "start.sh": (SCRIPTS / "start-etcd.sh").read_text("utf-8"),
     }
     patroni_files = certificates | {
+        **etcd_certificates,
         "patroni.yml": json.dumps(_patroni_settings(host, hosts, password), indent=2) + "\n",
         "bootstrap.sql": _BOOTSTRAP_SQL,
     }
@@ -131,18 +138,15 @@ def _etcd_environment(host: str, hosts: Sequence[str]) -> str:
         "ETCD_LISTEN_PEER_URLS": listen(ETCD_PEER_PORT),
         "ETCD_ADVERTISE_CLIENT_URLS": _url(host, ETCD_PORT),
         "ETCD_INITIAL_ADVERTISE_PEER_URLS": _url(host, ETCD_PEER_PORT),
-        # Of this authority's certificates, only the servers' has that name.
-        "ETCD_CLIENT_CERT_ALLOWED_HOSTNAME": "localhost",
-        "ETCD_PEER_CERT_ALLOWED_HOSTNAME": "localhost",
         "ETCD_PRE_VOTE": "true",
         # Patroni writes every few seconds, and etcd stops at 2 GB of history.
         "ETCD_AUTO_COMPACTION_RETENTION": "1",
         "ETCD_LOGGER": "zap",
     }
     for prefix in "ETCD_", "ETCD_PEER_":
-        variables[f"{prefix}CERT_FILE"] = f"{folder}/{SERVER}.pem"
-        variables[f"{prefix}KEY_FILE"] = f"{folder}/{SERVER}.key"
-        variables[f"{prefix}TRUSTED_CA_FILE"] = f"{folder}/ca.pem"
+        variables[f"{prefix}CERT_FILE"] = f"{folder}/{ETCD}.pem"
+        variables[f"{prefix}KEY_FILE"] = f"{folder}/{ETCD}.key"
+        variables[f"{prefix}TRUSTED_CA_FILE"] = f"{folder}/etcd-ca.pem"
         variables[f"{prefix}CLIENT_CERT_AUTH"] = "true"
     return "".join(f"{name}={quote(value)}\n" for name, value in variables.items())
 
@@ -175,9 +179,9 @@ def _patroni_settings(host: str, hosts: Sequence[str], password: str) -> dict[st
             "hosts": [join_address("localhost", ETCD_PORT)],
             "use_proxies": True,
             "protocol": "https",
-            "cacert": ca,
-            "cert": cert,
-            "key": key,
+            "cacert": f"{folder}/etcd-ca.pem",
+            "cert": f"{folder}/{ETCD}.pem",
+            "key": f"{folder}/{ETCD}.key",
         },
         "bootstrap": {
             "dcs": _CLUSTER_SETTINGS,

@@ -187,8 +187,8 @@ run_backup() {
 # Prints the members of Patroni, after checking that those of etcd all work if that is asked.
 database_members() { # NEEDS_ALL
   if [ "$1" = yes ]; then
-    etcdctl --endpoints https://localhost:2379 --cacert $state/etcd/ca.pem --cert $state/etcd/database.pem \
-      --key $state/etcd/database.key endpoint health --cluster >/dev/null 2>&1 ||
+    etcdctl --endpoints https://localhost:2379 --cacert $state/etcd/etcd-ca.pem --cert $state/etcd/etcd.pem \
+      --key $state/etcd/etcd.key endpoint health --cluster >/dev/null 2>&1 ||
       fail "a member of etcd is down"
   fi
   timeout 30 patronictl -c $state/postgresql/patroni.yml list --format json 2>/dev/null ||

@@ -50,7 +50,7 @@ def test_every_key_and_service_is_on_two_hosts_and_no_authority_on_any():
         assert len(holders) >= 2, name
     authorities = {path.read_bytes() for path in PROD.glob("*/ca.key")}
     everything = [file for own in hosts.values() for file in own.values()]
-    assert len(authorities) == 2
+    assert len(authorities) == 3
     assert authorities.isdisjoint(file.content for file in everything)
     assert all(
         file.mode == 0o600 for file in everything if not file.path.startswith("/etc/systemd")
