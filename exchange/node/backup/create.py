@@ -106,6 +106,7 @@ def create_backup(
             promised = int.from_bytes(facts.get(identity.PROMISED_KEY, b""), "little")
             register = SingleRegister(stores.meta, "", marker.cluster_id).read()
             files = sorted(path for path in target.rglob("*") if path.is_file())
+            files.remove(_host_mark(target))
             manifest = Manifest(
                 format=layout.FORMAT,
                 software=__version__,
