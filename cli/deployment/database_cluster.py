@@ -101,6 +101,7 @@ def database_parts(venue: Path, host: str, hosts: Sequence[str]) -> list[HostPar
         **etcd_certificates,
         "patroni.yml": json.dumps(_patroni_settings(host, hosts, password), indent=2) + "\n",
         "bootstrap.sql": _BOOTSTRAP_SQL,
+        "start.sh": (SCRIPTS / "start-postgresql.sh").read_text("utf-8"),
     }
     return [
         _part(ETCD, "etcd", etcd_files, ("etcd-server", "etcd-client")),
