@@ -178,6 +178,9 @@ GROUPED = {
 
 _NAMESPACES = "exchange.model.store.namespaces"
 MOVED = {
+    "cli.deployment.installers:UNITS": ".host_parts",
+    "cli.deployment.installers:S3_ENVIRONMENT": ".venue_parts",
+    "cli.deployment.service_files:KEEP_DAYS": ".deployment_file",
     "exchange.engine.reference.auctions.auction": ".auction_price",
     "exchange.engine.reference.orders.triggers": ".follow_on_effects",
     "exchange.rpc.access.tls.revocations": ".revoked_certificates",

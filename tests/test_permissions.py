@@ -37,7 +37,7 @@ from tests.web_rig import web_venue
 MODULES = [one.name for one in pkgutil.iter_modules(v1.__path__) if one.name.endswith("_pb2")]
 FILES = [importlib.import_module(f"{v1.__name__}.{name}").DESCRIPTOR for name in MODULES]
 METHODS = [m for file in FILES for api in file.services_by_name.values() for m in api.methods]
-SELF_CHECKING = {"/", "/openapi.json", "/ws", "/ws/{streams}", "/stream", "/ws-api/v3"}
+SELF_CHECKING = {"/", "/healthz", "/openapi.json", "/ws", "/ws/{streams}", "/stream", "/ws-api/v3"}
 SELF_CHECKING |= {"/ws-fapi/v1", "/{futures}/ws", "/{futures}/ws/{streams}", "/{futures}/stream"}
 SELF_CHECKING |= {"/stream/ws", "/stream/ws/{streams}"}
 SELF_CHECKING |= {f"{PREFIX}/stream", f"{PREFIX}/kyc/callback", f"{PREFIX}/custody/{{name}}"}

@@ -8,7 +8,6 @@ from typing import Any
 
 import tomli_w
 
-from cli.deployment.deployment_file import KEEP_DAYS as KEEP_DAYS  # noqa: PLC0414
 from cli.deployment.mail_server import PASSWORD_FILE, MailServer
 from cli.deployment.object_store import ObjectStore
 from cli.local.cluster_files import PKI_DIR

@@ -29,7 +29,7 @@ from cli.security.revocation_list import (
     write_list,
 )
 from exchange.config.node_config import SECRETS_KEY_FILE
-from storage.durable import fsync_directory, make_directory
+from storage.durable import fsync_directory, make_directory, move_durably
 
 CA = "ca"
 NODE, OPERATOR, MEMBER = "node", "operator", "member"
@@ -175,7 +175,7 @@ def ensure_service(directory: Path, name: str, addresses: Sequence[str]) -> None
         _authority(directory)  # before anything is moved
         addresses = list(dict.fromkeys([*listed, *addresses]))
         make_directory(directory / EARLIER / name)
-        path.rename(directory / EARLIER / name / f"{certificate.serial_number:x}.pem")
+        move_durably(path, directory / EARLIER / name / f"{certificate.serial_number:x}.pem")
     path.with_suffix(".key").unlink(missing_ok=True)
     issue(directory, SERVICE, name, addresses=addresses)
 

@@ -60,8 +60,10 @@ def require_listeners(addresses: Mapping[str, str]) -> None:
 
 def try_bind(host: str, port: int) -> None:
     """Raise OSError unless this process may listen there now."""
+    # As bytes it needs no codec, which `config check` may be unable to import as the unit's user.
+    name = host.encode() if host.isascii() else host
     places = socket.getaddrinfo(
-        host or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
+        name or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
     )
     absent: list[OSError] = []
     for family, kind, _, _, address in places:

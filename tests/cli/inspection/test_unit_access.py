@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from cli.deployment.installers import UNITS
+from cli.deployment.host_parts import UNITS
 from cli.exchange import main
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another user")

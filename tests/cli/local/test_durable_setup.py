@@ -62,7 +62,8 @@ def unflushed(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("place", "more"), [("--hosts a,b,c,d", "--services c"), ("--kubernetes t", "")]
+    ("place", "more"),
+    [("--hosts a,b,c,d", "--services b,c --public-name x.test"), ("--kubernetes t", "")],
 )
 def test_init_flushes_a_venue_and_its_shard(unflushed, place, more):
     exchange(f"init deep/er/prod --edition 0.5 {place} {more} --s3 s3://b")
