@@ -45,10 +45,10 @@ class GuestVenue:
 
     def install(self):
         """Run the manual's commands after `make wheel`. Returns the output."""
-        _, init, *steps, prometheus = manual("## systemd")[0].splitlines()
+        _, init, *steps, doctor, prometheus = manual("## systemd")[0].splitlines()
         output = self.site.shell("\n".join([f"{init} --acme-server {DIRECTORY}", *steps])).stdout
         self.site.start("prometheus", "desk", *prometheus.split())
-        return output
+        return output + self.site.shell(doctor, check=False).stdout
 
     def get(self, host, path):
         """Through the Caddy of one host, with only the ACME server's root trusted."""

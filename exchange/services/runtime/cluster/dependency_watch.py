@@ -11,7 +11,7 @@ from contextlib import suppress
 from exchange.client import ClientError
 from exchange.files.disk_forecast import WARNING_DAYS, DiskForecast
 from exchange.model.venue.findings import Finding
-from exchange.services.runtime.cluster.connections import ClusterConnection
+from exchange.services.runtime.cluster.connections import ClusterConnection, log
 from exchange.services.runtime.cluster.shard_logs import ShardConnections
 
 LOOK_S = 5.0
@@ -41,12 +41,21 @@ class DependencyWatch:
         while True:
             self.alarms["disk"] = self._disk_alarm()
             await asyncio.sleep(LOOK_S)
-            now = {one for log in self._logs.all() for one in await _unreached(log.link)}
+            now = {one for shard in self._logs.all() for one in await _unreached(shard.link)}
             lasting, before = ", ".join(sorted(now & before)), now
+            if lasting and not self.alarms.get("failover"):
+                self._log_causes()
             self.alarms["failover"] = lasting and (
                 f"it cannot reach {lasting}, which would lead after a failover: list every data "
                 "node in `endpoints`, or in its shard's, and check its certificate and firewall"
             )
+
+    def _log_causes(self) -> None:
+        """A node that has never answered is in the log nowhere else."""
+        for shard in self._logs.all():
+            for node in shard.link.nodes:
+                if not node.role:
+                    log.warning("node %s: %s", node.client.endpoints[0], node.problem)
 
     def _disk_alarm(self) -> str:
         try:
