@@ -16,7 +16,7 @@ from exchange.files.text import replace_text
 
 DEPLOYMENT_FILE = "deployment.toml"
 INSTALLED_FILE = "installed.toml"
-"""The deployment as `exchange install` has last completed it."""
+"""The deployment as `exchange install` has last started it."""
 KEEP_DAYS = 30
 LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory"
 DATABASE_HOSTS = 3
@@ -98,6 +98,6 @@ def advertised_deployment(venue: Path) -> Deployment:
 
 
 def read_installed(venue: Path) -> Deployment | None:
-    """None if `exchange install` has never completed. Raises OperatorFault."""
+    """None if `exchange install` has never started the venue. Raises OperatorFault."""
     path = venue / INSTALLED_FILE
     return load(path, Deployment) if path.exists() else None

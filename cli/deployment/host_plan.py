@@ -29,7 +29,8 @@ class HostSurvey:
         started: the fingerprint with which each part was last started.
         active, with_data, disabled: the parts that run, have data, or an operator has turned off.
         is_etcd_member: it has etcd's data, or may found the cluster.
-        has_sqlite: the services' stores are not, or not all, in a database.
+        sqlite_stores: the services that have one there.
+        is_moving: a move of those to the database has begun, and not ended.
         has_backup: an installer has made one there.
     """
 
@@ -42,7 +43,8 @@ class HostSurvey:
     with_data: set[str] = field(default_factory=set)
     disabled: set[str] = field(default_factory=set)
     is_etcd_member: bool = False
-    has_sqlite: bool = False
+    sqlite_stores: set[str] = field(default_factory=set)
+    is_moving: bool = False
     has_backup: bool = False
 
     @classmethod
@@ -69,8 +71,10 @@ class HostSurvey:
                     survey.disabled.add(name)
                 case ["etcd-member"]:
                     survey.is_etcd_member = True
-                case ["sqlite"]:
-                    survey.has_sqlite = True
+                case ["sqlite", service]:
+                    survey.sqlite_stores.add(service)
+                case ["moving"]:
+                    survey.is_moving = True
                 case ["backed-up"]:
                     survey.has_backup = True
         return survey

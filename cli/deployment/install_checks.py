@@ -39,6 +39,9 @@ class VenueState:
     Attributes:
         installed: the deployment of the last run; None before the first.
         node_hosts: the host of each voting node, by the node's name.
+        plans: of the hosts that are to be changed.
+        kept: the files that were edited on each host that answers.
+        own_stores: the services whose own table sets `database`.
         has_database: the services are to use PostgreSQL.
         restores: nodes and services are not started, as before a restore.
     """
@@ -48,6 +51,8 @@ class VenueState:
     node_hosts: Mapping[str, str]
     surveys: Mapping[str, HostSurvey]
     plans: Mapping[str, Sequence[PartPlan]]
+    kept: Mapping[str, Sequence[str]]
+    own_stores: frozenset[str]
     has_database: bool
     restores: bool
     moves_stores: bool
@@ -66,11 +71,20 @@ class VenueState:
     def sqlite_hosts(self) -> list[str]:
         """The hosts whose stores have yet to move to the database."""
         hosts = self.deployment.services if self.has_database else ()
-        return [host for host in hosts if host in self.surveys and self.surveys[host].has_sqlite]
+        return [
+            host
+            for host, survey in self.surveys.items()
+            if host in hosts and (survey.is_moving or survey.sqlite_stores - self.own_stores)
+        ]
 
     def refusals(self) -> list[str]:
-        checks = self._nodes, self._database, self._stores, self._edits, self._hand_installed
-        return [problem for check in checks for problem in check()]
+        return [
+            *self._nodes(),
+            *self._database(),
+            *self._stores(),
+            *self._edits(),
+            *self._hand_installed(),
+        ]
 
     def _has_data(self, host: str, name: str) -> bool:
         return host in self.surveys and name in self.surveys[host].with_data
@@ -107,10 +121,19 @@ class VenueState:
                     f"the services on {host} have their data in SQLite. To move it to PostgreSQL, "
                     "which stops them meanwhile, pass --move-stores"
                 )
+            elif SERVICES in self.surveys[host].disabled:
+                yield f"the services on {host} are disabled; enable them to move their stores"
         hosts = self.deployment.services
-        silent = [host for host in hosts if host not in self.surveys]
-        if silent and not self.is_forced and not any(self._has_data(x, SERVICES) for x in hosts):
+        if self.is_forced or self.restores or any(self._has_data(x, SERVICES) for x in hosts):
+            return
+        if silent := [host for host in hosts if host not in self.surveys]:
             yield f"{silent[0]} does not answer, and may have the services' only stores"
+        elif self.installed and self.installed.services:
+            yield (
+                "no host has the services' data, so customers would have no logins. Install with "
+                "--no-start, and run `exctl venue restore BACKUP --services FILE` on one host. "
+                "If their database has survived, pass --force"
+            )
 
     def _edits(self) -> Iterator[str]:
         """A failback or a longer retention may be in the survivors' files alone."""
@@ -121,8 +144,8 @@ class VenueState:
         )
         if not is_rebuild or self.is_forced or self.restores:
             return
-        for host, plans in self.plans.items():
-            for path in dict.fromkeys(path for plan in plans for path in plan.kept):
+        for host, paths in self.kept.items():
+            for path in paths:
                 yield (
                     f"{path} was edited on {host}, and an empty host would start without that "
                     "change. Make it in the venue's directory, or pass --force"

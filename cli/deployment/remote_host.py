@@ -87,11 +87,11 @@ class RemoteHost:
         """Write and check the files, and stop the units, which `start` then starts."""
         self._run(_placing_steps(plans))
 
-    def move_stores(self, services: PartPlan, url: str) -> None:
-        """As `put_in_place`, and then move the SQLite stores to the database."""
+    def move_stores(self, services: PartPlan, url: str) -> str:
+        """As `put_in_place`, and then move the SQLite stores. Returns what the commands print."""
         part = services.part
         finish = ["finish_move", url, f"{part.folder}/{part.config}"]
-        self._run([["begin_move", part.unit], *_placing_steps([services]), finish])
+        return self._run([["begin_move", part.unit], *_placing_steps([services]), finish])
 
     def start(self, plans: Iterable[PartPlan]) -> None:
         self._run(

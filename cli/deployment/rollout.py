@@ -112,9 +112,10 @@ class Rollout:
                 self._move_stores(self._all_hosts[name])
         self._start_stopped(gateways=True)
         if not self._options.restores:
-            self._restart_outdated()
-            self._await_all_copies()
             self._deployment.save(self._venue, INSTALLED_FILE)
+            self._restart_outdated()
+            if not (self._options.is_forced or self._absent()):
+                self._watch.await_all_copies(len(self._deployment.services))
             self._make_first_backups()
         self._report_exceptions()
 
@@ -136,6 +137,8 @@ class Rollout:
             node_hosts={node.name: venue_parts.host_of(node) for node in voters},
             surveys=self._surveys,
             plans={host.name: self._plans(host) for host in self._hosts},
+            kept={name: self._kept(self._all_hosts[name]) for name in self._surveys},
+            own_stores=venue_parts.own_stores(self._venue),
             has_database=bool(self._database_url),
             restores=self._options.restores,
             moves_stores=self._options.moves_stores,
@@ -150,6 +153,9 @@ class Rollout:
         survey = self._surveys[host.name]
         parts = [part for part in host.parts if part.name not in survey.disabled]
         return [plan_part(part, survey, self._release(host)) for part in parts]
+
+    def _kept(self, host: RemoteHost) -> list[str]:
+        return list(dict.fromkeys(path for plan in self._plans(host) for path in plan.kept))
 
     def _check_release(self) -> None:
         """The units come from this program, and must fit the release that they start."""
@@ -204,7 +210,8 @@ class Rollout:
         self._report(f"{host.name}: stopping the services, and moving their stores")
         (plan,) = (plan for plan in self._plans(host) if plan.part.name == SERVICES)
         self._watch.await_database(needs_all=True)
-        host.move_stores(plan, self._database_url)
+        for line in host.move_stores(plan, self._database_url).splitlines():
+            self._report(f"{host.name}: {line}")
         self._survey()
 
     def _restart_outdated(self) -> None:
@@ -213,6 +220,11 @@ class Rollout:
             if not plans:
                 continue
             if not self._options.is_forced:
+                if absent := self._absent():
+                    raise OperatorFault(
+                        f"{absent[0]} is down or has a disabled unit, so restarting {host.name} "
+                        "may interrupt the venue. To do it anyway, pass --force"
+                    )
                 self._watch.await_all_copies(len(self._deployment.services))
                 self._watch.hand_over_from([plan.part.name for plan in plans])
             self._report(f"{host.name}: restarting {_names(plans)}")
@@ -225,12 +237,10 @@ class Rollout:
             if not self._options.restores:
                 self._watch.await_primary()
 
-    def _await_all_copies(self) -> None:
-        """Unless a host is down, or a unit is left off."""
-        is_whole = len(self._surveys) == len(self._all_hosts)
-        is_whole = is_whole and not any(survey.disabled for survey in self._surveys.values())
-        if is_whole and not self._options.is_forced:
-            self._watch.await_all_copies(len(self._deployment.services))
+    def _absent(self) -> list[str]:
+        """The hosts that are down, or have a unit that is left off."""
+        surveys = self._surveys
+        return [name for name in self._all_hosts if name not in surveys or surveys[name].disabled]
 
     def _make_first_backups(self) -> None:
         for host in self._hosts:
@@ -243,7 +253,7 @@ class Rollout:
         for host in self._hosts:
             for name in sorted(self._surveys[host.name].disabled):
                 self._report(f"{host.name}: left {name} alone, because its unit is disabled")
-            for path in dict.fromkeys(path for plan in self._plans(host) for path in plan.kept):
+            for path in self._kept(host):
                 self._report(
                     f"{host.name}: NOT REPLACED: {path} was edited there. To take the venue's, "
                     "delete it and run this again"

@@ -82,6 +82,13 @@ def database_of(venue: Path, deployment: Deployment) -> str:
     return database_cluster.database_url(deployment.database) if deployment.database else ""
 
 
+def own_stores(venue: Path) -> frozenset[str]:
+    """The services whose own table sets `database`, so that they do not use the shared one."""
+    path = venue / FOLDER / SERVICES_FILE
+    tables = load(path, dict).items() if path.exists() else ()
+    return frozenset(name for name, own in tables if isinstance(own, dict) and "database" in own)
+
+
 def parts_by_host(
     venue: Path, nodes: Sequence[ClusterNode], deployment: Deployment
 ) -> dict[str, list[HostPart]]:

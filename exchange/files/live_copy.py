@@ -20,7 +20,9 @@ _PAUSE_S: Final = 0.02
 _SQLITE: Final = b"SQLite format 3\0"
 _TRANSIENT: Final = ("-wal", "-shm", "-journal", ".partial", ".tmp", ".lock", ".pid", ".copy")
 _UNREADABLE: Final = ".unreadable"
-_LEFT_OUT: Final = (*_TRANSIENT, _UNREADABLE)
+_MOVED: Final = ".sqlite.moved"
+"""A store that is in PostgreSQL now. It still has personal data that may since have been erased."""
+_LEFT_OUT: Final = (*_TRANSIENT, _UNREADABLE, _MOVED)
 _POSITIONS: Final = ("checkpoint", ".sqlite", ".sqlite3", ".db", ".json")
 
 NamedContent = tuple[str, Iterator[bytes]]

@@ -22,12 +22,10 @@ survey_host() {
   if [ -e $records/files ]; then sed 's/^/installed /' $records/files; fi
   if [ -e $records/backed-up ]; then echo backed-up; fi
   if [ -d $state/etcd/data/member/wal ] || [ -e $state/etcd/new-cluster ]; then echo etcd-member; fi
-  if [ -e $records/moving ] || uses_sqlite; then echo sqlite; fi
-}
-
-uses_sqlite() {
-  ls $state/services/data/*/store.sqlite >/dev/null 2>&1 &&
-    ! sed '/^ *\[/,$d' $state/services/services.toml | grep -q '^ *database *='
+  if [ -e $records/moving ]; then echo moving; fi
+  for store in $state/services/data/*/store.sqlite; do # a note stands in place of one that has moved
+    if [ "$(head -c 6 "$store" 2>/dev/null)" = SQLite ]; then echo "sqlite $(basename "${store%/*}")"; fi
+  done
 }
 
 survey_file() {
@@ -65,6 +63,7 @@ install_packages() {
     esac
   done
   export DEBIAN_FRONTEND=noninteractive
+  dpkg --configure -a || true # after an interrupted run; apt reports what remains
   apt-get update -qq
   apt-get install -qq -o DPkg::Lock::Timeout=300 --no-install-recommends $lacking
 }

@@ -64,6 +64,7 @@ def state_of(conditions, **changes):
             parts = {node, "etcd", "postgresql", "services"} if condition == "whole" else set()
             surveys[host] = HostSurvey(with_data=parts, is_etcd_member=bool(parts))
     facts = {"deployment": DEPLOYMENT, "installed": DEPLOYMENT, "node_hosts": NODES, "plans": {}}
+    facts |= {"kept": {}, "own_stores": frozenset()}
     facts |= {"restores": False, "moves_stores": False, "is_forced": False} | changes
     return VenueState(surveys=surveys, has_database=True, **facts)
 
@@ -93,18 +94,31 @@ def test_an_interrupted_founding_goes_on():
 def test_services_never_start_on_a_database_that_lacks_their_stores():
     def refusals(**changes):
         state = state_of(("whole",) * 3, **changes)
-        state.surveys["c"].has_sqlite = True
+        state.surveys["c"].sqlite_stores = {"identity"}
         return state.refusals()
 
     assert "--move-stores" in refusals(plans={"c": []}, is_forced=True)[0]
     assert refusals(plans={"b": []}, moves_stores=True)
     assert not refusals(plans={"c": []}, moves_stores=True)
+    assert not refusals(own_stores={"identity"})
+
+
+def test_services_that_have_lost_their_data_wait_for_a_restore():
+    def refusals(**changes):
+        state = state_of(("whole",) * 3, **changes)
+        for survey in state.surveys.values():
+            survey.with_data.remove("services")
+        return state.refusals()
+
+    assert "customers would have no logins" in refusals()[0]
+    assert not refusals(restores=True)
+    assert not refusals(installed=None)
 
 
 def test_a_host_is_not_rebuilt_without_what_was_edited_on_the_others():
     edited = plan_for("/x/node.toml", on_host=b"generation = 2", recorded=[b"new"])
     stopped = plan_for("/x/node.toml", on_host=b"new", recorded=[], active=False)
-    plans = {"a": [edited], "b": [stopped]}
+    facts = {"plans": {"b": [stopped]}, "kept": {"a": edited.kept}}
 
-    assert "was edited on a" in state_of(("whole", "empty", "whole"), plans=plans).refusals()[0]
-    assert not state_of(("whole", "empty", "whole"), plans=plans, is_forced=True).refusals()
+    assert "was edited on a" in state_of(("whole", "empty", "whole"), **facts).refusals()[0]
+    assert not state_of(("whole", "empty", "whole"), is_forced=True, **facts).refusals()
