@@ -38,6 +38,20 @@ _BOOTSTRAP_SQL = """CREATE ROLE lockstep LOGIN IN ROLE pg_monitor;
 CREATE DATABASE lockstep OWNER lockstep;
 """
 
+_LOGINS = (
+    "local all postgres peer",
+    "local replication replicator peer map=lockstep",
+    "hostssl replication replicator all cert map=lockstep",
+    "hostssl postgres postgres all cert map=lockstep",
+    "hostssl lockstep lockstep all cert map=lockstep",
+)
+_ROLES_OF_CERTIFICATES = (
+    "lockstep postgres replicator",
+    f"lockstep {pki.SERVICE}:{SERVER} replicator",
+    f"lockstep {pki.SERVICE}:{SERVER} postgres",
+    f"lockstep {pki.OPERATOR}:{CLIENT} lockstep",
+)
+
 _CLUSTER_SETTINGS = {
     "ttl": 20,
     "loop_wait": 2,
@@ -156,7 +170,6 @@ def _patroni_settings(host: str, hosts: Sequence[str], password: str) -> dict[st
     folder = f"{STATE}/{POSTGRESQL}"
     ca, cert, key = (f"{folder}/{name}" for name in ("ca.pem", f"{SERVER}.pem", f"{SERVER}.key"))
     peer_login = {"sslmode": "verify-full", "sslrootcert": ca, "sslcert": cert, "sslkey": key}
-    server_identity = f"{pki.SERVICE}:{SERVER}"
     return {
         "scope": "lockstep",
         "name": _member_name(host, hosts),
@@ -209,18 +222,7 @@ def _patroni_settings(host: str, hosts: Sequence[str], password: str) -> dict[st
                 "ssl_min_protocol_version": "TLSv1.3",
                 "unix_socket_directories": "/run/postgresql",
             },
-            "pg_hba": [
-                "local all postgres peer",
-                "local replication replicator peer map=lockstep",
-                "hostssl replication replicator all cert map=lockstep",
-                "hostssl postgres postgres all cert map=lockstep",
-                "hostssl lockstep lockstep all cert map=lockstep",
-            ],
-            "pg_ident": [
-                "lockstep postgres replicator",
-                f"lockstep {server_identity} replicator",
-                f"lockstep {server_identity} postgres",
-                f"lockstep {pki.OPERATOR}:{CLIENT} lockstep",
-            ],
+            "pg_hba": _LOGINS,
+            "pg_ident": _ROLES_OF_CERTIFICATES,
         },
     }

@@ -20,6 +20,8 @@ from exchange.services.runtime.definition import load_service, service_names
 
 SCRUB_DAYS = 7
 BACKUP_S = 26 * 3600
+ALARMS = "do what the alarm says; the log of that process has more"
+"""A released name. Findings now take their fix from the table of alarms."""
 NODE_UNIT = "lockstep-node@"
 
 

@@ -200,8 +200,7 @@ def init_command(
     )
     is_first = _add_context(context, nodes, (venue or root).resolve() / "pki")
     _show_next_steps(directory, nodes, release, is_shard=bool(venue))
-    if s3:
-        _show_s3_steps(directory, release, has_credentials=bool(s3.variables))
+    _show_s3_steps(directory, release, s3)
     _show_context(context, nodes, root.name if venue else "", is_first=is_first)
 
 
@@ -333,12 +332,14 @@ def _add_context(context: str, nodes: list[ClusterNode], keys: Path) -> bool:
     return is_first
 
 
-def _show_s3_steps(directory: Path, release: HelmRelease | None, *, has_credentials: bool) -> None:
+def _show_s3_steps(directory: Path, release: HelmRelease | None, s3: ObjectStore | None) -> None:
     from cli.deployment.deployment_file import DEPLOYMENT_FILE
     from cli.deployment.installers import INSTALL_DIR
     from cli.deployment.object_store import ENVIRONMENT_FILE
     from cli.deployment.venue_parts import S3_ENVIRONMENT
 
+    if not s3:
+        return
     file = directory / ENVIRONMENT_FILE
     if release:
         step = "add --set envSecret=NAME, a Secret with the AWS variables"
@@ -349,7 +350,7 @@ def _show_s3_steps(directory: Path, release: HelmRelease | None, *, has_credenti
     else:
         step = f"fill in {file}"
         click.echo(f"start the data nodes with the variables of {file}")
-    if not has_credentials:
+    if not s3.variables:
         click.echo(f"unless a role gives access to S3, {step}")
 
 

@@ -30,7 +30,7 @@ IGNORED: Final = {
     "identity": "smtp sign_up",
     "itch": "interface ttl port fec_port retransmit_port replay_listen snapshot_listen",
     "surveillance": "webhook_urls halt_webhook_urls",
-    "web": "listen",
+    "web": "listen proxy_hosts public_url",
 }
 """By table: the settings that a drill leaves at their defaults."""
 
