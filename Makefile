@@ -95,7 +95,9 @@ check-all: ## every check, for hours; lists what failed or could not run
 	@tests/check-all
 
 # Between the first and the latest release, SHORT=1 starts only the venues that were killed.
-BETWEEN = (test_venues or test_rolling_upgrade or test_paper_listings) and (0.2.0 or 0.3.0)
+# It upgrades a running cluster only from the latest.
+BETWEEN = (test_venues or test_rolling_upgrade or test_paper_listings) and (0.2.0 or 0.3.0) \
+  or test_rolling_upgrade and 0.1.0
 test-releases: releases ## the slow compatibility tests, rolling upgrades and tutorials; needs PostgreSQL
 	$(BIN)/python -m pytest -n 2 --dist worksteal -m "slow or conformance" tests/compatibility \
 	  tests/chaos/test_rolling_upgrade.py tests/e2e/test_tutorials.py \

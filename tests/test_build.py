@@ -102,6 +102,7 @@ def test_a_module_that_no_longer_compiles_fails_the_build(tree):
         build(tree)
 
 
+@pytest.mark.slow
 def test_other_flags_have_entries_of_their_own(tree):
     usual = installed(tree)["_core"].read_bytes()
 

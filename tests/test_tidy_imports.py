@@ -100,6 +100,7 @@ FORBIDDEN = {
 }
 
 
+@pytest.mark.slow
 def test_forbidden_imports_cycles_and_packages_without_a_layer_are_caught(tmp_path) -> None:
     shutil.copy(ROOT / "importlinter.toml", tmp_path)
     for top in PACKAGES:

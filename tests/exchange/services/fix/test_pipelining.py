@@ -97,6 +97,7 @@ async def test_a_cancel_does_not_wait_for_its_order(v, calls):
 
 
 @pytest.mark.parametrize("restarted", ["node", "gateway"])
+@pytest.mark.slow
 async def test_chains_are_carried_out_once_across_a_restart(v, restarted):
     fix = await trader(v)
     send_chains(fix, 200)

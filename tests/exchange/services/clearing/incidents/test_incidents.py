@@ -429,6 +429,7 @@ async def test_a_harmless_change_costs_one_more_attempt(desk, monkeypatch):
     ("symbol", "moves", "is_split"),
     [("ABC", 1, False), ("ABC", 1, True), ("ABC", 2, True), ("ETH-USD", 1, False)],
 )
+@pytest.mark.slow
 async def test_a_move_overtakes_a_bust(tmp_path, monkeypatch, symbol, moves, is_split):
     async with open_desk(tmp_path, "shards", start=sharded) as desk:
         desk.client = lambda member: desk.venue.client(member, routed=True)
