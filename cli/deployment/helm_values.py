@@ -8,10 +8,11 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from cli.deployment.deployment_file import KEEP_DAYS
 from cli.deployment.layouts import WITH_ARBITER, ClusterLayout
 from cli.deployment.log_limits import LOG_PERCENT
 from cli.deployment.object_store import ObjectStore
-from cli.deployment.service_files import FOLDER, GATEWAY, KEEP_DAYS, PERSONAL_KEY, write_keys
+from cli.deployment.service_files import FOLDER, GATEWAY, PERSONAL_KEY, write_keys
 from cli.local.cluster_files import PKI_DIR
 from cli.security import pki
 from exchange.errors import OperatorFault
