@@ -20,6 +20,7 @@ from replication.log_view import JOINING, PRIMARY, EntryJournal, RoleView
 from replication.log_writer import LogWriter
 from replication.protocol import effects as fx
 from replication.protocol import messages as m
+from replication.protocol.log_stream import SnapshotDescriptor
 from replication.protocol.replica import Replica
 from replication.published_log import PublishedLog
 from replication.register import ConsensusRegister, OutcomeUnknown
@@ -214,6 +215,9 @@ class GuardedReplica(PublishedLog):
         else:
             index, digest = effect.log_index, effect.chain_digest
             self._done_with(lambda ns: self._replica.on_installed(ns, index, digest))
+            # If this node leads before it takes another, a follower needs this one.
+            installed = SnapshotDescriptor(index, digest, effect.chunk_count, effect.manifest)
+            self._step(lambda ns: self._replica.on_snapshot(ns, installed))
 
     def _done_with(self, report: Callable[[int], Effects]) -> None:
         with self._lock:
