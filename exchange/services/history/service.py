@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 import msgspec
 
 from exchange.api.v1 import history_service_pb2 as pb
+from exchange.client import SeqNotAvailableError
 from exchange.errors import ClientFault
 from exchange.feeds.market.adjustments import watch_adjustments
 from exchange.feeds.market.public_market import MarketImage
@@ -19,7 +20,7 @@ from exchange.model.store.namespaces import ADJUSTMENTS
 from exchange.rpc.call import Call
 from exchange.services.runtime import Context, Permission, Position, Service, require
 from exchange.services.runtime.folding.starting import is_pruned
-from exchange.services.runtime.history.backfill import other_copies
+from exchange.services.runtime.history.backfill import other_copies, stored_image_after
 from exchange.services.runtime.history.files import NAME, PUBLIC_TABLES, TABLES, Store, open_store
 from exchange.services.runtime.shard import LONG_PAGE_MS
 
@@ -81,21 +82,34 @@ class HistoryServicer:
         ctx.cleanup.push_async_callback(self._flush_at_stop, writer)
         await self._persist(writer.flush)  # the last segment's tables may be missing
         self._is_of_this_history.set()
-        if await self._is_nowhere(MarketImage(writer.market.seq, writer.market.ts_ns)):
-            engine, _ = await ctx.snapshot()
-            await self._persist(writer.skip_to, await asyncio.to_thread(MarketImage.of, engine))
-            del engine
-        ctx.alarm("gap", ctx.rewinds.gap_alarm(ctx.home, writer.gap_seq))
+        await self._skip_gap(writer)
         ready_seq = await self._seq_of_others()
         if writer.market.seq >= ready_seq:
             ctx.ready()
         ctx.spawn(self._keep_flushing(writer))
-        start = Position(writer.market.seq, writer.market.ts_ns)
-        async for page in ctx.events(start, linger_ms=LINGER_MS):
-            if page.batches:
-                await self._persist(writer.add, page.batches)
-            if page.position.seq >= ready_seq:
-                ctx.ready()
+        while True:
+            start = Position(writer.market.seq, writer.market.ts_ns)
+            try:
+                async for page in ctx.events(start, linger_ms=LINGER_MS):
+                    if page.batches:
+                        await self._persist(writer.add, page.batches)
+                    if page.position.seq >= ready_seq:
+                        ctx.ready()
+            except SeqNotAvailableError:
+                if not await self._skip_gap(writer):
+                    raise
+
+    async def _skip_gap(self, writer: HistoryWriter) -> bool:
+        """If the next events are lost, continue where another copy does, or else at a snapshot."""
+        ctx, seq = self._ctx, writer.market.seq
+        if is_lost := await self._is_nowhere(MarketImage(seq, writer.market.ts_ns)):
+            image = await stored_image_after(ctx.reader, seq, ctx.home.forks, ctx.instance)
+            if image is None:
+                engine, _ = await ctx.snapshot()
+                image = await asyncio.to_thread(MarketImage.of, engine)
+            await self._persist(writer.skip_to, image)
+        ctx.alarm("gap", ctx.rewinds.gap_alarm(ctx.home, writer.gap_seq))
+        return is_lost
 
     async def _is_nowhere(self, image: MarketImage) -> bool:
         """Whether the next events are lost. A copy that is starting too may yet offer them."""

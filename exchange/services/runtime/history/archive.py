@@ -70,6 +70,11 @@ class HistoryArchive:
             return MarketImage()
         return self._image(self.images[count - 1])
 
+    def image_after(self, seq: int) -> MarketImage | None:
+        """The oldest image after an event. Each gap ends in one."""
+        count = bisect_right(self.images, seq, key=seq_of)
+        return self._image(self.images[count]) if count < len(self.images) else None
+
     def _image(self, name: str) -> MarketImage:
         data = read_table(self._files, name)["data"][0].as_py()
         return decode_stored(f"history file {name}", data, MarketImage)

@@ -122,6 +122,43 @@ async def test_a_host_with_an_empty_disk_gets_pruned_history_from_another(tmp_pa
     assert second.read(name) == first.read(name)
 
 
+@pytest.mark.parametrize("has_first_event", [True, False])
+async def test_a_rebuilt_history_gets_what_follows_the_gaps_of_another(tmp_path, has_first_event):
+    async def prune_events():
+        log = v.node.core.feeds.history
+        await log.settle()
+        await log.forget_some(log.last_seq)
+
+    async def trade_and_store():
+        await trade(v)
+        await v.caught_up()
+        await listed(v.admin, "trades")
+
+    async with venue(tmp_path, *["history"] * has_first_event) as v:
+        if has_first_event:
+            await trade_and_store()
+        for _ in range(2):
+            await v.host.stop()
+            await trade(v)
+            await prune_events()
+            v.host = await v.start_services("history")
+            await trade_and_store()
+        await prune_events()
+        rebuilt = await v.start_services("history", config={"data_dir": "rebuilt"})
+        ctx = rebuilt.runners["history"].context
+        await eventually(lambda: (ctx.seq or 0) >= v.context("history").seq)
+        assert ctx.alarms["gap"] == v.context("history").alarms["gap"]
+        assert rebuilt.runners["history"].error is None
+        await rebuilt.stop()
+    first, second = (LocalFiles(tmp_path / name / "history") for name in ("services", "rebuilt"))
+    assert len(first.names("trades")) == 2 + has_first_event
+    for table in "trades", "gaps":
+        assert second.names(table) == first.names(table)
+        assert list(map(second.read, first.names(table))) == list(
+            map(first.read, first.names(table))
+        )
+
+
 @pytest.mark.timeout(600)
 @pytest.mark.skipif(real_flow.recording() is None, reason="ob-analytics is not installed")
 @pytest.mark.parametrize(
