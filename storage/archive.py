@@ -119,41 +119,42 @@ def export_segment(
 
 
 class ArchiveChild:
-    """Runs archiving and uploads in a subprocess while the node has the directory open."""
+    """Runs archiving, uploads and copies in a subprocess while the node has the directory open."""
 
     def __init__(self, path: Path) -> None:
         """Use the data directory at `path`."""
         self._path = path
-        self._process: subprocess.Popen[str] | None = None
+        self._process: subprocess.Popen[bytes] | None = None
         self._is_stopped = False
 
     def write(self, before: int) -> int:
         """Archive one segment below `before` and return the index after it. Raises ArchiveError."""
-        return int(self._run("storage.archive", str(self._path), str(before)))
+        return int(self.run("storage.archive", str(self._path), str(before)))
 
     def upload(self, before: int, url: str, endpoint: str, region: str) -> None:
         """Move local segments that end below `before` to S3. Raises ArchiveError."""
         directory = archive_path(self._path)
         if any(last < before for _, last, _ in archived(directory)):
-            self._run("storage.remote_archive", str(directory), str(before), url, endpoint, region)
+            self.run("storage.remote_archive", str(directory), str(before), url, endpoint, region)
 
-    def _run(self, module: str, *arguments: str) -> str:
+    def run(self, module: str, *arguments: str, stdin: bytes = b"") -> bytes:
+        """Run a module and return its output. Raises ArchiveError."""
         command = [sys.executable, "-P", "-m", module, *arguments]
         with subprocess.Popen(  # noqa: S603 - our own interpreter and module
             command,
             env=child_environment(),
+            stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
-            text=True,
         ) as process:
             self._process = process
             if self._is_stopped:
                 process.kill()
-            told, error = process.communicate()
+            output, error = process.communicate(stdin)
         if process.returncode:
-            said = error.strip().splitlines() or [f"exit status {process.returncode}"]
-            raise ArchiveError(said[-1])
-        return told
+            lines = error.decode(errors="replace").strip().splitlines()
+            raise ArchiveError(lines[-1] if lines else f"exit status {process.returncode}")
+        return output
 
     def stop(self) -> None:
         """Kill the subprocess, from any thread; current and later writes raise ArchiveError."""

@@ -116,12 +116,17 @@ def write_segment(
         directory.mkdir(mode=0o750, parents=True, exist_ok=True)
         path = _free_name(directory, stem, suffix)
         with new_file(path, partial=path.with_suffix(PARTIAL)) as file:
-            content = _checksummed(_blocks(header, records))
-            file.writelines(encrypted(gzipped(content) if suffix == ARCHIVE else content, cipher))
+            file.writelines(encrypted(encode_segment(suffix, header, records), cipher))
     except OSError as error:
         raise DiskFaultError(directory / stem, str(error)) from error
     flush_segment(path)
     return path
+
+
+def encode_segment(suffix: str, header: SegmentHeader, records: Iterable[bytes]) -> Iterator[bytes]:
+    """The content of a segment before its encryption, in parts."""
+    content = _checksummed(_blocks(header, records))
+    return gzipped(content) if suffix == ARCHIVE else content
 
 
 def flush_segment(path: Path) -> None:
@@ -148,7 +153,11 @@ def read_segment(path: Path, cipher: Cipher | None = None) -> Segment:
         OSError: the file cannot be read.
     """
     cipher = (cipher or cipher_for(path)) if is_encrypted(path) else None
-    content = b"".join(decrypted(path, cipher))
+    return decode_segment(b"".join(decrypted(path, cipher)), path)
+
+
+def decode_segment(content: bytes, path: Path) -> Segment:
+    """Check the decrypted content of the segment `path`. Raises CorruptionError."""
     if path.suffix == ARCHIVE:
         try:
             content = gzip.decompress(content)

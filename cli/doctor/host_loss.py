@@ -14,6 +14,7 @@ _SPREAD = "give each node a host of its own"
 _SECOND_HOST = "run every service on two hosts"
 _SHARE = "give all copies the same PostgreSQL `database`; `exchange service move-stores` fills it"
 _STANDBYS = "run PostgreSQL on three hosts, with a synchronous standby"
+_FILLING = "keep this host until the other nodes' alarm `archive` has ended"
 _BACKUPS = "back up on a second host too, or to S3"
 
 
@@ -81,6 +82,9 @@ def _assess_cluster(damage: Damage, cluster: Cluster, host: str) -> None:
     if {node.host for node in cluster.nodes if node.in_sync} == {host}:
         damage.lose(log, "it has every copy that is in sync", _SPREAD)
     running = [node for node in cluster.nodes if node.is_up]
+    whole = {node.host for node in running if node.keeps_archive and not node.lacks_old_entries}
+    if whole == {host} and any(node.lacks_old_entries for node in running):
+        damage.lose(f"the old entries of {log}", "no other node has copied them yet", _FILLING)
     left = [node for node in running if node.host != host]
     majority = sum(node.votes for node in cluster.nodes) // 2 + 1
     copies_needed = 2 if cluster.pauses_on_single_copy else 1

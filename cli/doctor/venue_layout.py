@@ -31,6 +31,8 @@ class Node(NamedTuple):
     votes: bool
     in_sync: bool
     is_up: bool = True
+    lacks_old_entries: bool = False
+    keeps_archive: bool = False
 
 
 class Cluster(NamedTuple):
@@ -156,6 +158,8 @@ def _cluster(shard: str, view: ClusterView, names: HostNames) -> Cluster:
             votes=node.name == register.primary if is_promoted else node.kind in VOTER_KINDS,
             in_sync=node.name in register.in_sync,
             is_up=node.connected and node.role != DOWN,
+            lacks_old_entries=any(alarm.name == "archive" for alarm in node.raised_alarms),
+            keeps_archive=node.kind in {"data", "dr"},
         )
         for node in view.nodes
     ]

@@ -10,6 +10,7 @@ from typing import Annotated, Final, Protocol
 
 import msgspec
 
+from storage.archive_copy import MissingRange
 from storage.errors import CorruptionError, EntryNotFoundError
 from storage.log_records import LogRecord, PatchableLog, RecordSource, patch_verified
 from storage.snapshot_layout import SnapshotInfo, decode_manifest, encode_manifest
@@ -21,15 +22,34 @@ ANSWER_BYTES: Final = 1024 * 1024
 
 
 class RepairRequest(msgspec.Struct, frozen=True, tag=1):
-    """A repair request to a peer: for log entries by index, or for one snapshot chunk.
+    """A repair request to a peer: for log entries by index, a snapshot chunk or a segment.
 
-    A request for neither asks for the peer's snapshot manifests.
+    A request for none of them asks for the peer's snapshot manifests.
+
+    Attributes:
+        segment: entries for the archive, and how many bytes of their segment have arrived.
     """
 
     indexes: Annotated[
         list[Annotated[int, msgspec.Meta(ge=1)]], msgspec.Meta(max_length=WANTED_MAX)
     ]
     chunk: tuple[int, int] | None = None
+    segment: tuple[MissingRange, int] | None = None
+
+
+class SegmentPart(msgspec.Struct, frozen=True):
+    """The next bytes of an archive segment that a peer has asked for.
+
+    Attributes:
+        size: of the whole segment; 0 while it is being prepared.
+        is_migrated: the log began under rules that this build lacks.
+        problem: why it cannot be prepared.
+    """
+
+    data: bytes = b""
+    size: int = 0
+    is_migrated: bool = False
+    problem: str = ""
 
 
 class RepairReply(msgspec.Struct, frozen=True, tag=2):
@@ -40,12 +60,14 @@ class RepairReply(msgspec.Struct, frozen=True, tag=2):
         leads: the generation in which the peer leads and can bring a follower up to date; else 0.
         snapshots: the manifests of its snapshots, if nothing else was asked for.
         chunk: empty if it is gone or damaged.
+        segment: None if the peer lacks those entries too.
     """
 
     records: list[LogRecord | None]
     leads: int = 0
     snapshots: list[bytes] = []
     chunk: bytes = b""
+    segment: SegmentPart | None = None
 
 
 class SnapshotSource(Protocol):

@@ -19,6 +19,12 @@ from tests.conformance.seaweed import seaweed
 from tests.conformance.softhsm import softhsm
 from tests.e2e.checked_load import check, load, progress
 from tests.e2e.test_backup import holding, offline, settings
+from tests.e2e.test_rebuilt_archive import (
+    assert_services_rebuild,
+    grow_old,
+    old_venue,
+    rebuild_all,
+)
 from tests.node_rig import running
 from tests.waiting import eventually
 
@@ -77,6 +83,19 @@ async def test_a_restored_node_replays_the_archive_of_its_former_cluster_id(tmp_
             return [x async for x in ArchiveReplays(path, limits).pages(SubscribeEventsRequest())]
 
         assert await replayed(new) == await replayed(data) != []
+
+
+@pytest.mark.timeout(600)
+async def test_entries_that_are_not_on_s3_yet_survive_the_rebuild_of_every_node(
+    tmp_path, monkeypatch
+):
+    monkeypatch.setattr(pruner, "CHECK_PERIOD_S", 0.2)
+    with seaweed(tmp_path / "s3") as s3:
+        url = f"s3://{s3.bucket}/log"
+        async with old_venue(tmp_path, archive_url=url, archive_endpoint=s3.endpoint) as cluster:
+            await grow_old(cluster)
+            await rebuild_all(cluster)
+            await assert_services_rebuild(cluster, tmp_path)
 
 
 async def test_a_node_runs_rotates_and_restores_with_its_key_in_a_token(tmp_path):

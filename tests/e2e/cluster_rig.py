@@ -9,6 +9,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
+from typing import Any
 from unittest import mock
 
 from cli.local.cluster_files import lay_out
@@ -23,8 +24,8 @@ from tests.waiting import eventually
 class Cluster:
     """Nodes of one layout; each can be started and stopped."""
 
-    def __init__(self, path: Path, mode: str = "continue") -> None:
-        nodes = lay_out(path / "cluster", 0, on_single_copy=mode)
+    def __init__(self, path: Path, mode: str = "continue", **layout: Any) -> None:
+        nodes = lay_out(path / "cluster", 0, on_single_copy=mode, **layout)
         self.layout = {node.name: node for node in nodes}
         self.clock = Clock(longest_step_s=2 * TICK_S)
         self.running: dict[str, AnyNode] = {}
@@ -120,9 +121,11 @@ class Cluster:
 
 
 @asynccontextmanager
-async def clustered(tmp_path: Path, mode: str = "continue") -> AsyncIterator[Cluster]:
-    """A cluster that serves; nothing in it may have failed in the end."""
-    cluster = Cluster(tmp_path, mode)
+async def clustered(
+    tmp_path: Path, mode: str = "continue", **layout: Any
+) -> AsyncIterator[Cluster]:
+    """A cluster that serves; nothing in it may have failed in the end. `layout` is `lay_out`'s."""
+    cluster = Cluster(tmp_path, mode, **layout)
     with mock.patch("pysyncobj.syncobj.monotonicTime", cluster.clock.monotonic):
         await cluster.start()
         try:

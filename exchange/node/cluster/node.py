@@ -47,6 +47,7 @@ from exchange.node.market.engine_recovery import known_committed
 from exchange.node.market.host import MarketHost, NodeEnvironment
 from exchange.node.market.path_choice import why_python_only
 from exchange.node.process.fail_stop import fail_stop
+from exchange.node.repair.archive_fill import ArchiveFiller
 from exchange.node.repair.restart import restart_if_damaged
 from exchange.node.repair.while_running import PeerRepair
 from exchange.sequencer.clock import monotonic_ns
@@ -113,6 +114,8 @@ class ClusterNode:
         self.restart: Callable[[], None] | None = None  # asks for an orderly one, for a repair
         self._repair: PeerRepair | None = None
         self._repairing: asyncio.Task[None] | None = None
+        self._filler: ArchiveFiller | None = None
+        self._filling: asyncio.Task[None] | None = None
         self._watch: asyncio.Task[None] | None = None
         self._vitals: asyncio.Task[None] | None = None
         self._clocks: asyncio.Task[None] | None = None
@@ -222,7 +225,8 @@ class ClusterNode:
         """Stop serving, answer what was admitted, close everything. Safe after a failed start."""
         self._stopped = True
         self._recorder.stop()
-        for task in filter(None, (self._watch, self._clocks, self._vitals, self._repairing)):
+        tasks = self._watch, self._clocks, self._vitals, self._repairing, self._filling
+        for task in filter(None, tasks):
             cancel_until_done(task)
         async with self._turning:
             if self._host is not None:
@@ -247,6 +251,12 @@ class ClusterNode:
         replicator.clear_doubt = self._repair.clear_doubt
         links.start(self._repair.link)
         self._repairing = self._loop.create_task(self._repair.run(self._on_fault), name="repair")
+        if self._cluster.kind != "replica":
+            alarm = partial(self._show_alarm, "archive")
+            self._filler = ArchiveFiller(
+                self.config, data, self._log_peers, self._repair.ask, alarm
+            )
+            self._filling = self._loop.create_task(self._filler.run(self._on_fault), name="archive")
 
     async def _watch_certificates(self, certificates: LinkCertificates) -> None:
         while True:
@@ -358,6 +368,8 @@ class ClusterNode:
                 return "the node is stopping"
             await self._host.close()
             why = await asyncio.to_thread(work)
+        if self._filler and not why:
+            self._filler.snapshot_installed()
         self._reopening = self._loop.create_task(self._reopen(), name="reopen")
         return why
 

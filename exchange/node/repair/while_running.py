@@ -20,6 +20,7 @@ from replication.links.port import Links
 from replication.log_view import PRIMARY
 from replication.repair.copies import RepairReply, RepairRequest, answer, repair_from
 from replication.repair.link import RepairLink
+from replication.repair.segment_exports import SegmentExports
 from replication.repair.segments import JournalWithArchive, repair_segment
 from replication.replicator import Replicator
 from storage.data_directory import DataDirectory
@@ -78,6 +79,7 @@ class PeerRepair:
         self._data, self._replicator, self._scrub, self._restart = data, replicator, scrub, restart
         self.link = RepairLink(links, self._serve)
         self._whole_log = JournalWithArchive(data)
+        self._exports = SegmentExports(data)
         self._links, self._voters = links, voters
         self._backoff = FetchBackoff()
         self._segments_s = 0.0
@@ -93,6 +95,10 @@ class PeerRepair:
         except ExceptionGroup as errors:  # outermost: a failed write stops the node
             on_fault(errors.exceptions[0])
 
+    async def ask(self, peer: str, want: RepairRequest) -> RepairReply | None:
+        """Send a peer one request between those of the repairs; None if it does not answer."""
+        return await asyncio.wrap_future(self._worker.submit(self.link.peers()[peer], want))
+
     def clear_doubt(self) -> None:
         """The log is whole again, perhaps in a new history. Under the replica's lock."""
         data = self._data
@@ -103,6 +109,7 @@ class PeerRepair:
 
     def close(self) -> None:
         """Wait for a repair that is under way; the links must have stopped."""
+        self._exports.close()
         self._worker.shutdown()
 
     async def _repair_on(self) -> None:
@@ -153,6 +160,8 @@ class PeerRepair:
         data, status = self._data, self._replicator.status()
         if peer in status.register.fenced:
             return RepairReply([])
+        if want.segment:
+            return RepairReply([], segment=self._exports.part(peer, *want.segment))
         have = answer(self._whole_log, data.snapshots, want)
         is_whole = max(data.journal.damaged.copy(), default=-1) < data.snapshots.newest_index
         leads = status.role.role == PRIMARY and status.register_healthy and is_whole

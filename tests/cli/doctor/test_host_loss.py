@@ -15,6 +15,7 @@ from cli.doctor.host_loss import damage_of
 from cli.doctor.placement_checks import placement
 from cli.doctor.process_checks import ProcessReports
 from cli.doctor.venue_layout import layout_of
+from exchange.alarms.raised import add_node_alarm
 from exchange.api.v1 import cluster_service_pb2 as pb
 from exchange.api.v1.runtime_service_pb2 import DataPlace, ListServicesResponse, ServiceStatus
 from exchange.client.cluster_view import ClusterView
@@ -197,6 +198,17 @@ def test_a_host_that_only_keeps_the_backups_is_a_warning(place, is_serious):
     venue.backups = {place: 1}
     (finding,) = placement(reports(venue))
     assert ("the recent backups" in finding.problem, finding.serious) == (True, is_serious)
+
+
+def test_the_last_host_with_the_old_entries_is_named():
+    venue = reports(three_hosts())
+    first, second, _ = (answer.nodes[0] for answer in venue.shards[""].answers)
+    add_node_alarm(first, "archive", "old entries are on fewer hosts")
+    assert not list(placement(venue))
+    add_node_alarm(second, "archive", "old entries are on fewer hosts")
+    (finding,) = placement(venue)
+    assert "the loss of c or its disk would lose the old entries of the log" in finding.problem
+    assert finding.serious
 
 
 def test_a_redundant_venue_lacks_only_what_is_turned_off():
