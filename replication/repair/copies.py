@@ -88,6 +88,8 @@ def answer(
     log: RecordSource | None, snapshots: SnapshotSource | None, want: RepairRequest, leads: int = 0
 ) -> RepairReply:
     """Answer a repair request with the intact copies that this node has."""
+    if want.segment:  # a running node serves those itself
+        return RepairReply([], segment=SegmentPart(problem="it is under repair"))
     if snapshots and not want.indexes:
         try:
             if want.chunk:

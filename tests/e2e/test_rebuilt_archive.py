@@ -8,7 +8,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from chaos.rig.process import SERVE
 from chaos.rig.site import LAYOUTS
+from exchange.client import AsyncClient
 from exchange.node.backup.create import create_backup
 from exchange.node.backup.restore import restore_node, restore_point
 from exchange.node.market import pruner
@@ -17,11 +19,16 @@ from exchange.services.runtime.history.archive import HistoryArchive
 from exchange.services.runtime.history.files import LocalFiles
 from exchange.services.runtime.hosting.host import ServiceHost
 from exchange.services.runtime.settings import make_plan
-from storage.archive import archived
+from replication.repair import segment_exports
+from storage.archive import archived, scan_all
+from storage.data_directory import DataDirectory
 from storage.encryption.master_key import master_key
+from storage.verify import verify
+from tests.e2e import test_repair as processes
 from tests.e2e.cluster_rig import clustered
 from tests.e2e.test_retention import trade_in_stock
 from tests.node_rig import trade
+from tests.released_build import released_serve
 from tests.waiting import TIMEOUT_S, eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
@@ -31,7 +38,8 @@ KINDS, MODE = LAYOUTS["three-copies"]
 
 
 @pytest.fixture(autouse=True)
-def _prune_often(monkeypatch):
+def _small_steps(monkeypatch):
+    monkeypatch.setattr(segment_exports, "PART_BYTES", 500)
     monkeypatch.setattr(pruner, "CHECK_PERIOD_S", 0.1)
 
 
@@ -146,3 +154,39 @@ async def test_entries_that_no_node_has_raise_no_alarm(tmp_path):
         ((first, last, _),) = archived(Path(node.config.data_dir, "archive"))
         assert first == min(cluster.data(name).replicator.first_index for name in ("n2", "n3"))
         assert last == node.replicator.first_index - 1
+
+
+async def test_a_node_waits_for_the_upgrade_of_its_peers_and_goes_on_after_a_kill(tmp_path):
+    tables = {"snapshots": {"keep": 1}, "retention": {"bytes": 1}}
+    async with processes.traded(tmp_path, tables, serve=released_serve("0.4.0")) as cluster:
+        rebuilt, peer = cluster.processes["n1"], cluster.processes["n2"]
+        for first_order in 100, 110:  # a node prunes when it starts
+            async with AsyncClient(peer.endpoint, operator="test", timeout=TIMEOUT_S) as client:
+                await client.create_snapshot()
+            await processes.trade(cluster.endpoints, range(first_order, first_order + 10))
+            peer.stop()
+            peer.start()
+            await cluster.wait_whole()
+            await processes.said(peer, "entries before")
+        rebuilt.kill()
+        rebuilt.set_data_aside()
+        rebuilt.serve_with(SERVE)
+        rebuilt.start()
+        await processes.said(rebuilt, "n2: it is down, or runs release 0.4.0 or older")
+        await cluster.wait_whole()
+        await processes.trade(cluster.endpoints, [120])
+        peer.stop()
+        peer.serve_with(SERVE)
+        peer.start()
+        archive = rebuilt.data_dir / "archive"
+        await eventually(lambda: archived(archive), every=0.005)
+        rebuilt.kill_group()
+        assert archived(archive)[0][0] > 1
+        rebuilt.start()
+        await processes.said(rebuilt, "alarm archive is over")
+        rebuilt.stop()
+    assert verify(rebuilt.data_dir).ok
+    with DataDirectory.open(rebuilt.data_dir, create=False) as data:
+        stop = data.journal.last_index + 1
+        indexes = [index for index, _ in scan_all(data.journal, archive, 1, stop)]
+    assert indexes == list(range(1, stop))

@@ -25,7 +25,7 @@ log = logging.getLogger("lockstep.node")
 
 BYTES_PER_S: Final = 8 << 20
 PAUSE_MIN_S: Final = 0.25
-PAUSE_MAX_S: Final = 60.0
+PAUSE_MAX_S: Final = 15.0
 SPARE_BYTES: Final = 10 << 30
 """Left free beside the node's disk reserve; a tenth of the disk if that is less."""
 

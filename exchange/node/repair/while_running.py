@@ -18,7 +18,7 @@ from exchange.node.repair.restart import may_restart
 from exchange.node.repair.scrub import Scrubber
 from replication.links.port import Links
 from replication.log_view import PRIMARY
-from replication.repair.copies import RepairReply, RepairRequest, answer, repair_from
+from replication.repair.copies import RepairReply, RepairRequest, SegmentPart, answer, repair_from
 from replication.repair.link import RepairLink
 from replication.repair.segment_exports import SegmentExports
 from replication.repair.segments import JournalWithArchive, repair_segment
@@ -159,7 +159,7 @@ class PeerRepair:
     def _serve(self, peer: str, want: RepairRequest) -> RepairReply:
         data, status = self._data, self._replicator.status()
         if peer in status.register.fenced:
-            return RepairReply([])
+            return RepairReply([], segment=SegmentPart(problem=f"{peer} is fenced"))
         if want.segment:
             return RepairReply([], segment=self._exports.part(peer, *want.segment))
         have = answer(self._whole_log, data.snapshots, want)
