@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 from pathlib import Path
 from typing import Annotated
 
@@ -10,6 +9,7 @@ import msgspec
 import tomli_w
 
 from cli.security.pki import DNS_NAME
+from exchange.config.address import is_ip_address
 from exchange.errors import OperatorFault
 from exchange.files.documents import load
 from exchange.files.text import replace_text
@@ -17,6 +17,8 @@ from exchange.files.text import replace_text
 DEPLOYMENT_FILE = "deployment.toml"
 INSTALLED_FILE = "installed.toml"
 """The deployment as `exchange install` has last started it."""
+FIRST_INSTALL_FILE = "installing"
+"""Exists while the first `exchange install` of an empty venue is unfinished."""
 KEEP_DAYS = 30
 LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory"
 DATABASE_HOSTS = 3
@@ -66,18 +68,10 @@ class Deployment(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 def _check_names(key: str, names: tuple[str, ...]) -> None:
     for name in names:
-        if "*" in name or not (DNS_NAME.fullmatch(name) or is_address(name)):
+        if "*" in name or not (DNS_NAME.fullmatch(name) or is_ip_address(name)):
             raise ValueError(f"{name!r} is not an IP address or DNS name in lower case, in {key}")
         if names.count(name) > 1:
             raise ValueError(f"{key} names {name} twice")
-
-
-def is_address(name: str) -> bool:
-    try:
-        ipaddress.ip_address(name)
-    except ValueError:
-        return False
-    return True
 
 
 def read_deployment(venue: Path) -> Deployment:
@@ -101,3 +95,16 @@ def read_installed(venue: Path) -> Deployment | None:
     """None if `exchange install` has never started the venue. Raises OperatorFault."""
     path = venue / INSTALLED_FILE
     return load(path, Deployment) if path.exists() else None
+
+
+def begin_first_install(venue: Path) -> None:
+    replace_text(venue / FIRST_INSTALL_FILE, "The first `exchange install` is unfinished.\n")
+
+
+def is_first_install(venue: Path) -> bool:
+    return (venue / FIRST_INSTALL_FILE).exists()
+
+
+def record_installed(venue: Path, deployment: Deployment) -> None:
+    deployment.save(venue, INSTALLED_FILE)
+    (venue / FIRST_INSTALL_FILE).unlink(missing_ok=True)

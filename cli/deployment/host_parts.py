@@ -53,6 +53,10 @@ class HostPart(NamedTuple):
     def folder(self) -> str:
         return f"{STATE}/{self.name}"
 
+    @property
+    def config_path(self) -> str:
+        return f"{self.folder}/{self.config}"
+
 
 def unit_file(name: str) -> HostFile:
     """A systemd unit of this release."""

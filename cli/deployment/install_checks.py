@@ -38,16 +38,19 @@ class VenueState:
 
     Attributes:
         installed: the deployment of the last run; None before the first.
+        is_first_install: a run has found the nodes empty, and has not started the services yet.
         node_hosts: the host of each voting node, by the node's name.
         plans: of the hosts that are to be changed.
         kept: the files that were edited on each host that answers.
         own_stores: the services whose own table sets `database`.
         has_database: the services are to use PostgreSQL.
         restores: nodes and services are not started, as before a restore.
+        moves_stores, starts_empty_services, ignores_edits: as in `RolloutOptions`.
     """
 
     deployment: Deployment
     installed: Deployment | None
+    is_first_install: bool
     node_hosts: Mapping[str, str]
     surveys: Mapping[str, HostSurvey]
     plans: Mapping[str, Sequence[PartPlan]]
@@ -56,7 +59,19 @@ class VenueState:
     has_database: bool
     restores: bool
     moves_stores: bool
-    is_forced: bool
+    starts_empty_services: bool
+    ignores_edits: bool
+
+    @property
+    def may_have_run(self) -> bool:
+        """Whether it may have customers. The scripts of `exchange init` leave no record."""
+        all_answer = set(self.node_hosts.values()) <= self.surveys.keys()
+        is_new = self.is_first_install or (all_answer and not self._has_log)
+        return bool(self.installed) or not is_new
+
+    @property
+    def _has_log(self) -> bool:
+        return any(self._has_data(host, name) for name, host in self.node_hosts.items())
 
     @property
     def founds_database(self) -> bool:
@@ -82,6 +97,7 @@ class VenueState:
             *self._nodes(),
             *self._database(),
             *self._stores(),
+            *self._services(),
             *self._edits(),
             *self._hand_installed(),
         ]
@@ -90,8 +106,7 @@ class VenueState:
         return host in self.surveys and name in self.surveys[host].with_data
 
     def _nodes(self) -> Iterator[str]:
-        has_log = any(self._has_data(host, name) for name, host in self.node_hosts.items())
-        if self.installed and not has_log and not self.restores:
+        if self.installed and not self._has_log and not self.restores:
             yield (
                 "this venue was installed before, but no node has data, so an empty venue would "
                 f"take its place. Mount the data volumes, or see {LOST_HOSTS}"
@@ -123,16 +138,20 @@ class VenueState:
                 )
             elif SERVICES in self.surveys[host].disabled:
                 yield f"the services on {host} are disabled; enable them to move their stores"
+
+    def _services(self) -> Iterator[str]:
         hosts = self.deployment.services
-        if self.is_forced or self.restores or any(self._has_data(x, SERVICES) for x in hosts):
+        has_data = any(self._has_data(host, SERVICES) for host in hosts)
+        if has_data or self.restores or self.starts_empty_services:
             return
+        had_services = (self.installed or self.deployment).services
         if silent := [host for host in hosts if host not in self.surveys]:
             yield f"{silent[0]} does not answer, and may have the services' only stores"
-        elif self.installed and self.installed.services:
+        elif self.may_have_run and had_services:
             yield (
                 "no host has the services' data, so customers would have no logins. Install with "
                 "--no-start, and run `exctl venue restore BACKUP --services FILE` on one host. "
-                "If their database has survived, pass --force"
+                "If their database has survived, or they have never run, pass --empty-services"
             )
 
     def _edits(self) -> Iterator[str]:
@@ -142,13 +161,13 @@ class VenueState:
             for host, plans in self.plans.items()
             for plan in plans
         )
-        if not is_rebuild or self.is_forced or self.restores:
+        if not is_rebuild or self.ignores_edits or self.restores:
             return
         for host, paths in self.kept.items():
             for path in paths:
                 yield (
                     f"{path} was edited on {host}, and an empty host would start without that "
-                    "change. Make it in the venue's directory, or pass --force"
+                    "change. Make it in the venue's directory, or pass --ignore-edits"
                 )
 
     def _hand_installed(self) -> Iterator[str]:

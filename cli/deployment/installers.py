@@ -70,7 +70,7 @@ def _lines(parts: Sequence[HostPart]) -> Iterator[str]:
             yield _own(target)
             yield f'ln -sf {target} "$root{part.folder}/{name}"'
         yield _own(part.folder)
-        yield f'"$exchange" config check "$root{part.folder}/{part.config}" </dev/null'
+        yield f'"$exchange" config check "$root{part.config_path}" </dev/null'
     units = " ".join(unit for part in parts for unit in (part.unit, *part.timers))
     yield f'systemctl --root="$root/" enable {units}'
     yield f'sync -f "$root/etc" "$root{STATE}"/*'

@@ -33,17 +33,20 @@ def release_folder(wheel: Path) -> str:
     return f"{CURRENT_RELEASE}-{version}-{hashlib.sha256(wheel.read_bytes()).hexdigest()[:8]}"
 
 
+def _writing_step(file: HostFile) -> list[str]:
+    content = base64.b64encode(file.content).decode()
+    return ["write_file", f"{file.mode:o}", file.owner, file.path, content]
+
+
 def _placing_steps(plans: Sequence[PartPlan]) -> list[list[str]]:
     parts = [plan.part for plan in plans]
     steps = [["make_folder", part.user, part.folder] for part in parts]
-    for file in dict.fromkeys(file for plan in plans for file in plan.writes):
-        content = base64.b64encode(file.content).decode()
-        steps.append(["write_file", f"{file.mode:o}", file.owner, file.path, content])
+    steps += map(_writing_step, dict.fromkeys(file for plan in plans for file in plan.writes))
     for part in parts:
         steps += [["ln", "-sfT", target, f"{part.folder}/{name}"] for name, target in part.links]
     releases = [plan for plan in plans if plan.release]
     for plan in releases:
-        steps.append(["check_config", plan.release, f"{plan.part.folder}/{plan.part.config}"])
+        steps.append(["check_config", plan.release, plan.part.config_path])
     steps.append(["systemctl", "daemon-reload"])
     steps += [["stop_part", part.name, part.unit] for part in reversed(parts)]
     if releases:
@@ -87,10 +90,15 @@ class RemoteHost:
         """Write and check the files, and stop the units, which `start` then starts."""
         self._run(_placing_steps(plans))
 
+    def check_move(self, services: PartPlan, url: str, new_files: Iterable[HostFile]) -> None:
+        """Try the database while the services run. Its URL may name some of the `new_files`."""
+        check = ["check_move", services.release, url, services.part.config_path]
+        self._run([*map(_writing_step, new_files), check])
+
     def move_stores(self, services: PartPlan, url: str) -> str:
         """As `put_in_place`, and then move the SQLite stores. Returns what the commands print."""
         part = services.part
-        finish = ["finish_move", url, f"{part.folder}/{part.config}"]
+        finish = ["finish_move", url, part.config_path]
         return self._run([["begin_move", part.unit], *_placing_steps([services]), finish])
 
     def start(self, plans: Iterable[PartPlan]) -> None:

@@ -14,10 +14,12 @@ from pathlib import Path
 from cli.deployment import venue_parts
 from cli.deployment.database_cluster import ETCD
 from cli.deployment.deployment_file import (
-    INSTALLED_FILE,
     advertised_deployment,
+    begin_first_install,
+    is_first_install,
     read_deployment,
     read_installed,
+    record_installed,
 )
 from cli.deployment.host_plan import HostSurvey, PartPlan, plan_part
 from cli.deployment.https_proxy import PROXY
@@ -43,6 +45,8 @@ class RolloutOptions:
         patience_s: how long to wait for the venue to have all its copies.
         restores: start no node or service.
         is_forced: wait for no copies, and take no backup first.
+        starts_empty_services: start the services although no host has their data directory.
+        ignores_edits: rebuild a host although files were edited on the others.
     """
 
     only: Sequence[str] = ()
@@ -51,6 +55,8 @@ class RolloutOptions:
     restores: bool = False
     moves_stores: bool = False
     is_forced: bool = False
+    starts_empty_services: bool = False
+    ignores_edits: bool = False
 
 
 class Rollout:
@@ -63,8 +69,8 @@ class Rollout:
         self._venue = venue
         self._options = options
         self._report = report
-        configs = venue_parts.read_nodes(venue)
-        self._nodes = venue_parts.cluster_nodes(configs)
+        self._configs = venue_parts.read_nodes(venue)
+        self._nodes = venue_parts.cluster_nodes(self._configs)
         self._deployment = read_deployment(venue)
         self._installed = read_installed(venue)
         self._database_url = venue_parts.database_of(venue, self._deployment)
@@ -74,7 +80,6 @@ class Rollout:
         parts = venue_parts.parts_by_host(venue, self._nodes, self._deployment)
         if unknown := [name for name in options.only if name not in parts]:
             raise OperatorFault(f"{unknown[0]!r} is no host of {venue}; it has {', '.join(parts)}")
-        write_monitoring(venue, configs, self._deployment)
         self._all_hosts = {name: RemoteHost(name, own) for name, own in parts.items()}
         self._hosts = [self._all_hosts[name] for name in options.only or parts]
         self._surveys: dict[str, HostSurvey] = {}
@@ -99,6 +104,9 @@ class Rollout:
 
     def run(self) -> None:
         state = self._state()
+        if not (state.may_have_run or self._options.restores):
+            begin_first_install(self._venue)
+        write_monitoring(self._venue, self._configs, self._deployment)
         self._report(f"installing packages on {', '.join(host.name for host in self._hosts)}")
         with ThreadPoolExecutor(len(self._hosts)) as threads:
             list(threads.map(self._prepare, self._hosts))
@@ -112,7 +120,7 @@ class Rollout:
                 self._move_stores(self._all_hosts[name])
         self._start_stopped(gateways=True)
         if not self._options.restores:
-            self._deployment.save(self._venue, INSTALLED_FILE)
+            record_installed(self._venue, self._deployment)
             self._restart_outdated()
             if not (self._options.is_forced or self._absent()):
                 self._watch.await_all_copies(len(self._deployment.services))
@@ -134,6 +142,7 @@ class Rollout:
         return VenueState(
             deployment=self._deployment,
             installed=self._installed,
+            is_first_install=is_first_install(self._venue),
             node_hosts={node.name: venue_parts.host_of(node) for node in voters},
             surveys=self._surveys,
             plans={host.name: self._plans(host) for host in self._hosts},
@@ -142,7 +151,8 @@ class Rollout:
             has_database=bool(self._database_url),
             restores=self._options.restores,
             moves_stores=self._options.moves_stores,
-            is_forced=self._options.is_forced,
+            starts_empty_services=self._options.starts_empty_services,
+            ignores_edits=self._options.ignores_edits,
         )
 
     def _release(self, host: RemoteHost) -> str:
@@ -207,9 +217,13 @@ class Rollout:
         self._survey()
 
     def _move_stores(self, host: RemoteHost) -> None:
-        self._report(f"{host.name}: stopping the services, and moving their stores")
         (plan,) = (plan for plan in self._plans(host) if plan.part.name == SERVICES)
         self._watch.await_database(needs_all=True)
+        survey = self._surveys[host.name]
+        if not survey.is_moving:
+            new_files = [file for file in plan.writes if file.path not in survey.files]
+            host.check_move(plan, self._database_url, new_files)
+        self._report(f"{host.name}: stopping the services, and moving their stores")
         for line in host.move_stores(plan, self._database_url).splitlines():
             self._report(f"{host.name}: {line}")
         self._survey()

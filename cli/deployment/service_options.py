@@ -8,7 +8,7 @@ from pathlib import Path
 
 from cli.deployment import venue_parts
 from cli.deployment.database_cluster import database_url
-from cli.deployment.deployment_file import Deployment, is_address
+from cli.deployment.deployment_file import Deployment
 from cli.deployment.host_loss import check_database_url
 from cli.deployment.installers import write_installers
 from cli.deployment.mail_server import MailServer
@@ -16,7 +16,7 @@ from cli.deployment.monitoring_files import write_monitoring
 from cli.deployment.object_store import ObjectStore
 from cli.deployment.service_files import write_services
 from cli.deployment.venue_template import write_venue_file
-from exchange.config.address import is_loopback
+from exchange.config.address import is_ip_address, is_loopback
 from exchange.config.cluster_config import ClusterNode
 from exchange.errors import OperatorFault
 
@@ -52,7 +52,7 @@ class ServiceOptions:
                 "services on several hosts need PostgreSQL: give --hosts three machines for it, "
                 "or an existing cluster with --database"
             )
-        if self.acme_server and (address := next(filter(is_address, self.public), "")):
+        if self.acme_server and (address := next(filter(is_ip_address, self.public), "")):
             raise OperatorFault(f"ACME certifies DNS names, not {address}; give one, or --no-proxy")
         s3 = self.s3 if self.backs_up_to_s3 else None
         try:

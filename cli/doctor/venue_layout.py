@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 import socket
 import time
 from collections import defaultdict
@@ -14,7 +13,7 @@ from exchange.api.v1.cluster_service_pb2 import ON_SINGLE_COPY_PAUSE
 from exchange.api.v1.runtime_service_pb2 import DataPlace, ServiceStatus
 from exchange.client.cluster_view import DOWN, ClusterView
 from exchange.client.messages import NodeStatus
-from exchange.config.address import is_loopback
+from exchange.config.address import is_ip_address, is_loopback
 from exchange.config.cluster_config import VOTER_KINDS
 from exchange.services.runtime.ipc.directory_lock import lease_holder
 
@@ -106,7 +105,7 @@ class HostNames:
         """For a database or file server, as a service has named it."""
         if name in self._by_address.values():
             return name
-        if name not in self._by_address and _is_ip_address(name):
+        if name not in self._by_address and is_ip_address(name):
             for address, host in self._by_address.items():
                 with suppress(OSError):  # then the address stands for the host
                     if name in {row[4][0] for row in socket.getaddrinfo(address, None)}:
@@ -187,11 +186,3 @@ def _address_in(endpoint: str) -> str:
     """The host in HOST:PORT or a URL, with one name for all loopback addresses."""
     address = endpoint.rpartition("//")[2].rpartition(":")[0].strip("[]").lower()
     return "localhost" if is_loopback(address) else address
-
-
-def _is_ip_address(name: str) -> bool:
-    try:
-        ipaddress.ip_address(name)
-    except ValueError:
-        return False
-    return True

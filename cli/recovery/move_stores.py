@@ -18,10 +18,32 @@ from exchange.services.runtime.settings import ProcessPlan, make_plan
 from exchange.services.runtime.state.moved_files import moved_path
 
 
+def check_move(url: str, config: Path, data: Path | None, *, joins: bool) -> list[str]:
+    """The services whose stores would move. Raises OperatorFault, and changes nothing."""
+    move = _store_move(_checked_plan(url, config, data), url, report=lambda _line: None)
+    move.check(joins=joins)
+    return [store.name for store in move.stores]
+
+
 def move_stores(
     url: str, config: Path, data: Path | None, report: Callable[[str], None], *, joins: bool
 ) -> None:
     """Raises OperatorFault. Repeating it finishes a move that was interrupted."""
+    plan = _checked_plan(url, config, data)
+    with closing(_lock(Path(plan.settings.data_dir))):
+        move = _store_move(plan, url, report)
+        move.run(joins=joins)
+        _name_database(config, url)
+    for store in move.stores:
+        for note in store.notes:
+            report(f"{store.name}: {note}")
+    report(f"{config} now names {postgres.address(url)}. Start the services and take a backup.")
+    report("Then delete the former stores, which hold personal data:")
+    for store in move.stores:
+        report(f"  {moved_path(store.path)}")
+
+
+def _checked_plan(url: str, config: Path, data: Path | None) -> ProcessPlan:
     if not postgres.is_postgres(url):
         raise OperatorFault("the URL must be postgresql://USER@HOST/NAME")
     plan = _plan(config, data)
@@ -32,22 +54,18 @@ def move_stores(
         raise OperatorFault(f"{config} names another database: {postgres.address(named_url)}")
     if not directory.is_dir():
         raise OperatorFault(f"{directory} does not exist; give the services' directory as --data")
-    with closing(_lock(directory)):
-        move = StoreMove(plan, url, report)
-        if not move.stores:
-            raise OperatorFault(f"{directory} has no SQLite store; check data_dir or --data")
-        for store in move.stores:
-            if not plan.services[store.name].schema:
-                raise OperatorFault(f"the {store.name} service declares no `schema` to move by")
-        move.run(joins=joins)
-        _name_database(config, url)
+    return plan
+
+
+def _store_move(plan: ProcessPlan, url: str, report: Callable[[str], None]) -> StoreMove:
+    move = StoreMove(plan, url, report)
+    if not move.stores:
+        directory = plan.settings.data_dir
+        raise OperatorFault(f"{directory} has no SQLite store; check data_dir or --data")
     for store in move.stores:
-        for note in store.notes:
-            report(f"{store.name}: {note}")
-    report(f"{config} now names {postgres.address(url)}. Start the services and take a backup.")
-    report("Then delete the former stores, which hold personal data:")
-    for store in move.stores:
-        report(f"  {moved_path(store.path)}")
+        if not plan.services[store.name].schema:
+            raise OperatorFault(f"the {store.name} service declares no `schema` to move by")
+    return move
 
 
 def _plan(config: Path, data: Path | None) -> ProcessPlan:

@@ -22,12 +22,14 @@ from exchange.errors import OperatorFault
     help="Lockstep's wheel, from `make wheel`. Default: the release that the hosts have.",
 )
 @click.option("--host", "hosts", multiple=True, help="Change only this host. Default: all.")
-@click.option("--dry-run", is_flag=True, help="Only show what would be written and restarted.")
+@click.option("--dry-run", is_flag=True, help="Change no host; show what would be written there.")
 @click.option("--no-start", is_flag=True, help="Start no node or service, as before a restore.")
 @click.option("--move-stores", is_flag=True, help="Move the services from SQLite to the database.")
 @click.option(
     "--force", is_flag=True, help="For a repair: wait for no copies, and back nothing up."
 )
+@click.option("--empty-services", is_flag=True, help="Start services whose data no host has.")
+@click.option("--ignore-edits", is_flag=True, help="Rebuild a host without the others' edits.")
 @click.option(
     "--wait",
     "patience_ns",
@@ -45,6 +47,8 @@ def install_command(
     no_start: bool,
     move_stores: bool,
     force: bool,
+    empty_services: bool,
+    ignore_edits: bool,
     patience_ns: int,
 ) -> None:
     """Make the hosts match a DIRECTORY of `exchange init`, through ssh.
@@ -70,6 +74,8 @@ def install_command(
         restores=no_start,
         moves_stores=move_stores,
         is_forced=force,
+        starts_empty_services=empty_services,
+        ignores_edits=ignore_edits,
     )
     with _locked(directory):
         rollout = Rollout(directory, options, click.echo)

@@ -120,7 +120,10 @@ def run_command(
 )
 @click.option("--data", type=click.Path(path_type=Path), help="Directory of the services' state.")
 @click.option("--join", is_flag=True, help="The database has this venue's other stores already.")
-def move_stores_command(*, url: str, config: Path, data: Path | None, join: bool) -> None:
+@click.option("--dry-run", is_flag=True, help="Only try the database; the services may run.")
+def move_stores_command(
+    *, url: str, config: Path, data: Path | None, join: bool, dry_run: bool
+) -> None:
     """Move the SQLite stores of stopped services into an empty PostgreSQL database.
 
     It copies and verifies every row, sets the SQLite files aside, and writes `database` into the
@@ -136,9 +139,13 @@ def move_stores_command(*, url: str, config: Path, data: Path | None, join: bool
     try:
         if not all(map(find_spec, ("sqlalchemy", "alembic", "psycopg"))):
             raise OperatorFault(f"moving the stores needs: {install_hint('sql,postgres')}")
-        from cli.recovery.move_stores import move_stores
+        from cli.recovery.move_stores import check_move, move_stores
 
-        move_stores(url, config, data, click.echo, joins=join)
+        if dry_run:
+            names = check_move(url, config, data, joins=join)
+            click.echo(f"the database can take the stores of {', '.join(names)}")
+        else:
+            move_stores(url, config, data, click.echo, joins=join)
     except OperatorFault as error:
         click.echo(f"exchange: {error}", err=True)
         sys.exit(exit_codes.REFUSED)

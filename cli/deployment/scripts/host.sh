@@ -122,6 +122,11 @@ stop_part() { # NAME UNIT
   systemctl stop "$2"
 }
 
+check_move() { # RELEASE URL CONFIG
+  runuser -u lockstep -- "$1/bin/exchange" service move-stores "$2" --config "$3" --dry-run >/dev/null ||
+    fail "the services were not stopped"
+}
+
 # Until the move is complete, not even a reboot may start the services on the empty database.
 begin_move() { # UNIT
   touch $records/moving $records/pending-services

@@ -64,15 +64,16 @@ def state_of(conditions, **changes):
             parts = {node, "etcd", "postgresql", "services"} if condition == "whole" else set()
             surveys[host] = HostSurvey(with_data=parts, is_etcd_member=bool(parts))
     facts = {"deployment": DEPLOYMENT, "installed": DEPLOYMENT, "node_hosts": NODES, "plans": {}}
-    facts |= {"kept": {}, "own_stores": frozenset()}
-    facts |= {"restores": False, "moves_stores": False, "is_forced": False} | changes
+    facts |= {"kept": {}, "own_stores": frozenset(), "is_first_install": False}
+    flags = "restores", "moves_stores", "starts_empty_services", "ignores_edits"
+    facts |= dict.fromkeys(flags, False) | changes
     return VenueState(surveys=surveys, has_database=True, **facts)
 
 
-@pytest.mark.parametrize("is_forced", [False, True])
-def test_an_installed_venue_is_touched_only_while_a_majority_has_its_data(is_forced):
+@pytest.mark.parametrize("insists", [False, True])
+def test_an_installed_venue_is_touched_only_while_a_majority_has_its_data(insists):
     for conditions in product(("whole", "empty", "down"), repeat=3):
-        state = state_of(conditions, is_forced=is_forced)
+        state = state_of(conditions, starts_empty_services=insists, ignores_edits=insists)
         assert bool(state.refusals()) is (conditions.count("whole") < 2), conditions
 
 
@@ -97,7 +98,7 @@ def test_services_never_start_on_a_database_that_lacks_their_stores():
         state.surveys["c"].sqlite_stores = {"identity"}
         return state.refusals()
 
-    assert "--move-stores" in refusals(plans={"c": []}, is_forced=True)[0]
+    assert "--move-stores" in refusals(plans={"c": []}, starts_empty_services=True)[0]
     assert refusals(plans={"b": []}, moves_stores=True)
     assert not refusals(plans={"c": []}, moves_stores=True)
     assert not refusals(own_stores={"identity"})
@@ -112,7 +113,15 @@ def test_services_that_have_lost_their_data_wait_for_a_restore():
 
     assert "customers would have no logins" in refusals()[0]
     assert not refusals(restores=True)
-    assert not refusals(installed=None)
+    assert not refusals(starts_empty_services=True)
+    assert "no logins" in refusals(installed=None)[0]  # by the scripts of `exchange init`
+    assert not refusals(installed=None, is_first_install=True)
+
+
+def test_without_a_record_only_three_empty_hosts_count_as_a_new_venue():
+    for conditions in product(("whole", "empty", "down"), repeat=3):
+        state = state_of(conditions, installed=None)
+        assert state.may_have_run is (conditions != ("empty",) * 3)
 
 
 def test_a_host_is_not_rebuilt_without_what_was_edited_on_the_others():
@@ -121,4 +130,4 @@ def test_a_host_is_not_rebuilt_without_what_was_edited_on_the_others():
     facts = {"plans": {"b": [stopped]}, "kept": {"a": edited.kept}}
 
     assert "was edited on a" in state_of(("whole", "empty", "whole"), **facts).refusals()[0]
-    assert not state_of(("whole", "empty", "whole"), is_forced=True, **facts).refusals()
+    assert not state_of(("whole", "empty", "whole"), ignores_edits=True, **facts).refusals()

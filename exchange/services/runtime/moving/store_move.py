@@ -10,8 +10,8 @@ from __future__ import annotations
 import importlib
 import secrets
 import sqlite3
-from collections.abc import Callable, Sequence
-from contextlib import closing
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -54,16 +54,27 @@ class StoreMove:
         self._address = postgres.address(url)
         self.stores = [store for name in plan.services if (store := self._source(name))]
 
+    def check(self, *, joins: bool) -> None:
+        """Raise what `run` would refuse before it copies. The services may still be running."""
+        with self._target() as target, target.engine.connect() as db:
+            self._pending_stores(db, joins=joins)
+            db.rollback()
+
     def run(self, *, joins: bool) -> None:
         """Move them. With `joins`, the database may hold the stores of other services."""
-        target = Store("the new", self._url, timeout_s=self._plan.settings.database_timeout_s)
-        dbapi_error = target.engine.dialect.loaded_dbapi.Error
-        try:
+        with self._target() as target:
             with target.engine.begin() as db:
                 target.allow(db, MIGRATION_TIMEOUTS)
                 self._move(db, joins=joins)
             for store in self.stores:
                 set_queue_aside(store.folder)
+
+    @contextmanager
+    def _target(self) -> Iterator[Store]:
+        target = Store("the new", self._url, timeout_s=self._plan.settings.database_timeout_s)
+        dbapi_error = target.engine.dialect.loaded_dbapi.Error
+        try:
+            yield target
         except (sa.exc.DBAPIError, dbapi_error, sqlite3.Error, OSError) as error:
             cause = redact(str(getattr(error, "orig", error)).strip())
             raise OperatorFault(
@@ -96,7 +107,8 @@ class StoreMove:
         rows_path = moved_files.moved_path(path) if is_aside else path
         return MovingStore(name, path, rows_path, folder, settings, self._plan.base)
 
-    def _move(self, db: sa.Connection, *, joins: bool) -> None:
+    def _pending_stores(self, db: sa.Connection, *, joins: bool) -> list[MovingStore]:
+        """Those that are not in the database yet, if it can take them."""
         tables = sa.inspect(db).get_table_names()
         if tables and STATE.name not in tables:
             raise OperatorFault(
@@ -105,14 +117,19 @@ class StoreMove:
             )
         prepare_database(db)
         pending = [store for store in self.stores if not self._has_arrived(db, store)]
-        if not pending:
-            self._report(f"the stores are in {self._address} already")
-            return
-        self._refuse_other_data(db, pending, joins=joins)
+        if pending:
+            self._refuse_other_data(db, pending, joins=joins)
         for store in pending:
             moved_files.require_room(store.path)
             if not store.rows_path.exists():
                 raise OperatorFault(f"the {store.name} store has moved to another database")
+        return pending
+
+    def _move(self, db: sa.Connection, *, joins: bool) -> None:
+        pending = self._pending_stores(db, joins=joins)
+        if not pending:
+            self._report(f"the stores are in {self._address} already")
+            return
         move_id = secrets.token_hex(16)
         for store in pending:
             self._copy(db, store)
