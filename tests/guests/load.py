@@ -30,6 +30,8 @@ KINDS = "rest", "fix", "sign-up", "payout", "history"
 DEPOSIT, PAYOUT, QUANTITY, PRICE = Decimal("0.002"), Decimal("0.001"), "0.002", "3000"
 FIRST_SOURCE, SOURCES = 100, 40
 """The venue mails 20 links an hour for one address, so customers come from several."""
+PAYOUTS_PER_ADDRESS = 8
+"""An allow-list holds 100 addresses."""
 
 
 def acknowledge(kind):
@@ -84,7 +86,7 @@ class Load:
         await self.dealer.call("GET", "/order-history", params={"limit": 1})
 
     async def payout(self, number):
-        """A deposit, a new address, and a withdrawal to it that the custodian pays."""
+        """A deposit, at times a new address, and a withdrawal that the custodian pays."""
         deposit = {"type": "deposit", "reference": f"in-{number}", "account": "dealer/dealer"}
         deposit |= {"asset": "BTC", "amount": str(DEPOSIT), "status": "completed"}
         self.custodian.deposited += DEPOSIT
@@ -92,10 +94,11 @@ class Load:
         while answer is None:
             body, headers = self.custodian.signed(deposit)
             answer = await self.dealer.attempt("POST", "/custody/vault", data=body, headers=headers)
-        place = {"asset": "BTC", "address": f"0x{number:040x}"}
-        owner = {"member": "dealer", "account": "dealer", "request_id": f"address-{number}"}
-        await self.as_operator(AddWithdrawalAddressRequest(**owner, **place))
-        self.addresses.append(place["address"])
+        place = {"asset": "BTC", "address": f"0x{number // PAYOUTS_PER_ADDRESS:040x}"}
+        if place["address"] not in self.addresses:
+            owner = {"member": "dealer", "account": "dealer", "request_id": f"address-{number}"}
+            await self.as_operator(AddWithdrawalAddressRequest(**owner, **place))
+            self.addresses.append(place["address"])
         request = {"requestId": f"out-{number}", "amount": str(PAYOUT), **place}
         name = (await self.dealer.post("/withdrawals", **request))["payment"]["id"]
         self.withdrawals[name] = place["address"]

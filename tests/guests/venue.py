@@ -117,7 +117,7 @@ class GuestVenue:
             return [x for x in KINDS if sum(at > since for at in self.acknowledgements(x)) < 2]
 
         poll(lambda: not waiting() or load.poll() is not None, waiting)
-        assert load.poll() is None, (self.folder / "desk.log").read_text()[-5000:]
+        assert load.poll() is None, self._load_output()
 
     def longest_pauses(self, since):
         """By kind, the longest time without an acknowledgement that ended after `since`."""
@@ -131,4 +131,8 @@ class GuestVenue:
         """It compares the venue with all that was acknowledged."""
         (self.folder / "stop").touch()
         status = self.site.processes["load"].wait(600)
-        assert status == 0, (self.folder / "desk.log").read_text()[-5000:]
+        assert status == 0, self._load_output()
+
+    def _load_output(self):
+        """The desk's log ends with a warning for each session that a failure has left open."""
+        return (self.folder / "desk.log").read_text().split("Unclosed client session")[0][-5000:]
