@@ -28,6 +28,7 @@ class HostSurvey:
         installed: each SHA-256 and path that an installer has written.
         started: the fingerprint with which each part was last started.
         active, with_data, disabled: the parts that run, have data, or an operator has turned off.
+        enabled: the parts that start at boot.
         is_etcd_member: it has etcd's data, or may found the cluster.
         sqlite_stores: the services that have one there.
         is_moving: a move of those to the database has begun, and not ended.
@@ -42,6 +43,7 @@ class HostSurvey:
     active: set[str] = field(default_factory=set)
     with_data: set[str] = field(default_factory=set)
     disabled: set[str] = field(default_factory=set)
+    enabled: set[str] = field(default_factory=set)
     is_etcd_member: bool = False
     sqlite_stores: set[str] = field(default_factory=set)
     is_moving: bool = False
@@ -69,6 +71,8 @@ class HostSurvey:
                     survey.with_data.add(name)
                 case ["disabled", name]:
                     survey.disabled.add(name)
+                case ["enabled", name]:
+                    survey.enabled.add(name)
                 case ["etcd-member"]:
                     survey.is_etcd_member = True
                 case ["sqlite", service]:

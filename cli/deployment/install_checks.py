@@ -7,8 +7,10 @@ from dataclasses import dataclass
 
 from cli.deployment.database_cluster import ETCD, POSTGRESQL
 from cli.deployment.deployment_file import DEPLOYMENT_FILE, Deployment
+from cli.deployment.host_parts import STATE
 from cli.deployment.host_plan import CURRENT_RELEASE, HostSurvey, PartPlan
 from cli.deployment.service_files import FOLDER as SERVICES
+from exchange.files.postgres import is_postgres
 
 LOST_HOSTS = '"Losing more than one host" in docs/venue/deployment.md'
 
@@ -21,9 +23,6 @@ def changed_hosts(installed: Deployment, wanted: Deployment, *, has_database: bo
             f"the database runs on {', '.join(installed.database)}; put these back into "
             f"{DEPLOYMENT_FILE}, in this order. A new machine takes the name of the one it replaces"
         )
-    dropped = [host for host in installed.services if host not in wanted.services]
-    if dropped and not has_database:
-        problems.append(f"{dropped[0]} has the services' stores; keep it in {DEPLOYMENT_FILE}")
     if len(wanted.services) > 1 and not has_database:
         problems.append(
             f"services on several hosts need PostgreSQL: name three hosts as `database` in "
@@ -42,7 +41,7 @@ class VenueState:
         node_hosts: the host of each voting node, by the node's name.
         plans: of the hosts that are to be changed.
         kept: the files that were edited on each host that answers.
-        own_stores: the services whose own table sets `database`.
+        own_stores: the `database` of each service whose own table sets one.
         has_database: the services are to use PostgreSQL.
         restores: nodes and services are not started, as before a restore.
         moves_stores, starts_empty_services, ignores_edits: as in `RolloutOptions`.
@@ -55,7 +54,7 @@ class VenueState:
     surveys: Mapping[str, HostSurvey]
     plans: Mapping[str, Sequence[PartPlan]]
     kept: Mapping[str, Sequence[str]]
-    own_stores: frozenset[str]
+    own_stores: Mapping[str, str]
     has_database: bool
     restores: bool
     moves_stores: bool
@@ -65,13 +64,13 @@ class VenueState:
     @property
     def may_have_run(self) -> bool:
         """Whether it may have customers. The scripts of `exchange init` leave no record."""
-        all_answer = set(self.node_hosts.values()) <= self.surveys.keys()
-        is_new = self.is_first_install or (all_answer and not self._has_log)
-        return bool(self.installed) or not is_new
-
-    @property
-    def _has_log(self) -> bool:
-        return any(self._has_data(host, name) for name, host in self.node_hosts.items())
+        has_traces = any(
+            host not in self.surveys
+            or self._has_data(host, name)
+            or name in self.surveys[host].enabled
+            for name, host in self.node_hosts.items()
+        )
+        return bool(self.installed) or (has_traces and not self.is_first_install)
 
     @property
     def founds_database(self) -> bool:
@@ -89,13 +88,13 @@ class VenueState:
         return [
             host
             for host, survey in self.surveys.items()
-            if host in hosts and (survey.is_moving or survey.sqlite_stores - self.own_stores)
+            if host in hosts and (survey.is_moving or survey.sqlite_stores - {*self.own_stores})
         ]
 
     def refusals(self) -> list[str]:
         return [
             *self._nodes(),
-            *self._database(),
+            *(self._founding() if self.founds_database else self._database()),
             *self._stores(),
             *self._services(),
             *self._edits(),
@@ -106,18 +105,37 @@ class VenueState:
         return host in self.surveys and name in self.surveys[host].with_data
 
     def _nodes(self) -> Iterator[str]:
-        if self.installed and not self._has_log and not self.restores:
+        if self.restores or not self.may_have_run:
+            return
+        lacking = [name for name, host in self.node_hosts.items() if not self._has_data(host, name)]
+        empty = [name for name in lacking if self.node_hosts[name] in self.surveys]
+        if len(lacking) == len(self.node_hosts):
             yield (
                 "this venue was installed before, but no node has data, so an empty venue would "
                 f"take its place. Mount the data volumes, or see {LOST_HOSTS}"
             )
+        elif len(empty) > 1:
+            yield (
+                f"{' and '.join(empty)} have no data, and the voter that is left may lack "
+                f"acknowledged orders. Mount the data volumes, or see {LOST_HOSTS}"
+            )
+
+    def _founding(self) -> Iterator[str]:
+        if left_out := [host for host in self.deployment.database if host not in self.plans]:
+            yield f"the new database needs {left_out[0]} too; run this without --host"
+        if not (self.installed and self.installed.database):
+            return
+        if not self.restores:
+            yield f"no host has the database. Mount its volumes, or see {LOST_HOSTS}"
+        for host in self.deployment.services if self.restores else ():
+            if self._has_data(host, SERVICES):
+                yield (
+                    f"the services on {host} would use the new, empty database. Stop them, and "
+                    f"move {STATE}/{SERVICES}/data to a safe place"
+                )
 
     def _database(self) -> Iterator[str]:
         hosts = self.deployment.database
-        if self.founds_database:
-            if self.installed and self.installed.database and not self.restores:
-                yield f"no host has the database. Mount its volumes, or see {LOST_HOSTS}"
-            return
         lacking = [
             host
             for host in hosts
@@ -138,11 +156,33 @@ class VenueState:
                 )
             elif SERVICES in self.surveys[host].disabled:
                 yield f"the services on {host} are disabled; enable them to move their stores"
+            elif any(
+                plan.release not in {"", self.surveys[host].release} for plan in self.plans[host]
+            ):
+                yield f"{host} runs another release; upgrade without the database first"
+        if self.sqlite_hosts or len(self.deployment.services) > 1:
+            for name, url in self.own_stores.items():
+                if not is_postgres(url):
+                    yield (
+                        f"{name}.database in services.toml keeps that store on one host. Remove "
+                        f"it, with the store at {STATE}/{SERVICES}/data/{name}/store.sqlite"
+                    )
+        for host, survey in self.surveys.items():
+            if survey.is_moving and host not in self.sqlite_hosts:
+                yield f"{host} has begun to move its stores; put the database back, and finish that"
 
     def _services(self) -> Iterator[str]:
         hosts = self.deployment.services
         has_data = any(self._has_data(host, SERVICES) for host in hosts)
-        if has_data or self.restores or self.starts_empty_services:
+        if has_data or self.restores:
+            return
+        if dropped := [host for host, survey in self.surveys.items() if survey.sqlite_stores]:
+            yield (
+                f"{dropped[0]} has the services' stores. Keep it in {DEPLOYMENT_FILE} until they "
+                "have moved to the database, or been restored on another host"
+            )
+            return
+        if self.starts_empty_services:
             return
         had_services = (self.installed or self.deployment).services
         if silent := [host for host in hosts if host not in self.surveys]:

@@ -71,6 +71,7 @@ class Rollout:
         self._report = report
         self._configs = venue_parts.read_nodes(venue)
         self._nodes = venue_parts.cluster_nodes(self._configs)
+        venue_parts.check_data_directories(venue)
         self._deployment = read_deployment(venue)
         self._installed = read_installed(venue)
         self._database_url = venue_parts.database_of(venue, self._deployment)
@@ -104,8 +105,6 @@ class Rollout:
 
     def run(self) -> None:
         state = self._state()
-        if not (state.may_have_run or self._options.restores):
-            begin_first_install(self._venue)
         write_monitoring(self._venue, self._configs, self._deployment)
         self._report(f"installing packages on {', '.join(host.name for host in self._hosts)}")
         with ThreadPoolExecutor(len(self._hosts)) as threads:
@@ -114,13 +113,20 @@ class Rollout:
         if state.founds_database:
             for name in self._deployment.database:
                 self._all_hosts[name].allow_founding(ETCD)
-        self._start_stopped(gateways=False)
-        if not self._options.restores:
-            for name in state.sqlite_hosts:
-                self._move_stores(self._all_hosts[name])
-        self._start_stopped(gateways=True)
+        if not (state.may_have_run or self._options.restores):
+            begin_first_install(self._venue)
+        if starting := self._put_stopped_in_place(gateways=False):
+            _start_together(starting)
+            self._await_service()
+        self._survey()
+        for name in state.sqlite_hosts:
+            self._move_stores(self._all_hosts[name])
+        starting = self._put_stopped_in_place(gateways=True)
         if not self._options.restores:
             record_installed(self._venue, self._deployment)
+        _start_together(starting)
+        self._survey()
+        if not self._options.restores:
             self._restart_outdated()
             if not (self._options.is_forced or self._absent()):
                 self._watch.await_all_copies(len(self._deployment.services))
@@ -195,8 +201,8 @@ class Rollout:
                 self._all_hosts[name].back_up()
                 return
 
-    def _start_stopped(self, *, gateways: bool) -> None:
-        """The nodes and the database first, and in a second call the services and their proxy."""
+    def _put_stopped_in_place(self, *, gateways: bool) -> PlansByHost:
+        """The services and their proxy, or else the nodes and database. Returns what to start."""
         starting = {}
         for host in self._hosts:
             plans = [
@@ -211,10 +217,7 @@ class Rollout:
             ]:
                 self._report(f"{host.name}: starting {_names(plans)}")
                 starting[host] = plans
-        _start_together(starting)
-        if starting and not gateways:
-            self._await_service()
-        self._survey()
+        return starting
 
     def _move_stores(self, host: RemoteHost) -> None:
         (plan,) = (plan for plan in self._plans(host) if plan.part.name == SERVICES)
@@ -282,7 +285,7 @@ class Rollout:
 
 def _refuse(problems: Sequence[str]) -> None:
     if problems:
-        raise OperatorFault("\n  ".join(["nothing was changed:", *problems]))
+        raise OperatorFault("\n  ".join(["no host was changed:", *problems]))
 
 
 def _names(plans: Sequence[PartPlan]) -> str:

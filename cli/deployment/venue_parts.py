@@ -82,11 +82,27 @@ def database_of(venue: Path, deployment: Deployment) -> str:
     return database_cluster.database_url(deployment.database) if deployment.database else ""
 
 
-def own_stores(venue: Path) -> frozenset[str]:
-    """The services whose own table sets `database`, so that they do not use the shared one."""
+def own_stores(venue: Path) -> dict[str, str]:
+    """The `database` of each service whose own table sets one, in place of the shared one."""
     path = venue / FOLDER / SERVICES_FILE
     tables = load(path, dict).items() if path.exists() else ()
-    return frozenset(name for name, own in tables if isinstance(own, dict) and "database" in own)
+    return {
+        name: str(table["database"])
+        for name, table in tables
+        if isinstance(table, dict) and "database" in table
+    }
+
+
+def check_data_directories(venue: Path) -> None:
+    """The installer looks for a part's data in its own folder only. Raises OperatorFault."""
+    for path in (*venue.glob("*/node.toml"), *venue.glob(f"{FOLDER}/{SERVICES_FILE}")):
+        usual = f"{STATE}/{path.parent.name}/data"
+        data_dir = load(path, dict).get("data_dir", "")
+        if Path(STATE, path.parent.name, str(data_dir)) != Path(usual):
+            raise OperatorFault(
+                f'{path}: data_dir is {data_dir!r}; set it to "data", and mount or link the '
+                f"existing data at {usual}"
+            )
 
 
 def parts_by_host(

@@ -64,6 +64,8 @@ def install_command(
     """
     from cli.deployment.rollout import Rollout, RolloutOptions
 
+    if no_start and move_stores:
+        raise click.UsageError("--move-stores starts the services; restore first, and then move")
     if wheel:
         _check_wheel(wheel)
     names = [name.strip(" []").lower() for text in hosts for name in text.split(",")]

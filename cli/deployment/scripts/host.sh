@@ -12,6 +12,9 @@ fail() { echo "$*" >&2; exit 1; }
 exec 9>/run/lockstep-install.lock
 flock --wait 600 9 || fail "another run of the installer is at work"
 
+# A note stands in place of a store that has moved.
+is_sqlite() { [ "$(head -c 6 "$1" 2>/dev/null)" = SQLite ]; }
+
 # Prints what the host has, one fact a line.
 survey_host() {
   [ -d /run/systemd/system ] || fail "it does not run systemd"
@@ -23,8 +26,8 @@ survey_host() {
   if [ -e $records/backed-up ]; then echo backed-up; fi
   if [ -d $state/etcd/data/member/wal ] || [ -e $state/etcd/new-cluster ]; then echo etcd-member; fi
   if [ -e $records/moving ]; then echo moving; fi
-  for store in $state/services/data/*/store.sqlite; do # a note stands in place of one that has moved
-    if [ "$(head -c 6 "$store" 2>/dev/null)" = SQLite ]; then echo "sqlite $(basename "${store%/*}")"; fi
+  for store in $state/services/data/*/store.sqlite; do
+    if is_sqlite "$store"; then echo "sqlite $(basename "${store%/*}")"; fi
   done
 }
 
@@ -34,6 +37,7 @@ survey_file() {
 
 survey_part() { # NAME UNIT FOLDER
   if [ "$(systemctl is-active "$2")" = active ]; then echo "active $1"; fi
+  if [ "$(systemctl is-enabled "$2" 2>/dev/null)" = enabled ]; then echo "enabled $1"; fi
   if [ -n "$(ls -A "$3/data" 2>/dev/null)" ]; then
     echo "data $1"
     case $(systemctl is-enabled "$2" 2>/dev/null) in
@@ -111,9 +115,18 @@ write_file() { # MODE OWNER PATH BASE64
   mv -T "$3.new" "$3"
 }
 
+# Puts back the files that this run has replaced, and cancels a move that it has begun.
+undo() {
+  printf %s "${replaced:-}" | while read -r path; do mv -T "$path.previous" "$path"; done
+  [ -n "${moving_unit:-}" ] || return 0
+  sync -f $state
+  systemctl -q enable "$moving_unit"
+  rm -f $records/moving $records/pending-services
+}
+
 check_config() { # RELEASE FILE
   "$1/bin/exchange" config check "$2" && return
-  printf %s "${replaced:-}" | while read -r path; do mv -T "$path.previous" "$path"; done
+  undo
   fail "nothing was restarted, and the earlier files are back"
 }
 
@@ -127,16 +140,25 @@ check_move() { # RELEASE URL CONFIG
     fail "the services were not stopped"
 }
 
-# Until the move is complete, not even a reboot may start the services on the empty database.
+# Until the move is complete, nothing may start the services on the empty database. Today's unit
+# has a condition on the file `moving`; that of an earlier release may still be in place.
 begin_move() { # UNIT
+  [ -e $records/moving ] || moving_unit=$1
   touch $records/moving $records/pending-services
   systemctl -q disable "$1"
   sync -f /etc $records
 }
 
 finish_move() { # URL CONFIG
-  runuser -u lockstep -- $current/bin/exchange service move-stores "$1" --config "$2"
-  rm -f $records/moving $records/backed-up
+  if runuser -u lockstep -- $current/bin/exchange service move-stores "$1" --config "$2"; then
+    rm -f $records/moving $records/backed-up
+    return
+  fi
+  for store in $state/services/data/*/store.sqlite; do is_sqlite "$store" || moving_unit=; done
+  [ -n "${moving_unit:-}" ] || fail "the services stay stopped until the move has succeeded"
+  undo
+  systemctl start --no-block "$moving_unit"
+  fail "the services are starting on SQLite again"
 }
 
 select_release() {

@@ -12,6 +12,7 @@ from cli.deployment.host_plan import HostSurvey, plan_part
 from cli.deployment.install_checks import VenueState
 
 DEPLOYMENT = Deployment(services=("b", "c"), database=("a", "b", "c"))
+ON_SQLITE = Deployment(services=("c",))
 NODES = {"n1": "a", "n2": "b", "n3": "c"}
 
 
@@ -63,11 +64,12 @@ def state_of(conditions, **changes):
         if condition != "down":
             parts = {node, "etcd", "postgresql", "services"} if condition == "whole" else set()
             surveys[host] = HostSurvey(with_data=parts, is_etcd_member=bool(parts))
-    facts = {"deployment": DEPLOYMENT, "installed": DEPLOYMENT, "node_hosts": NODES, "plans": {}}
-    facts |= {"kept": {}, "own_stores": frozenset(), "is_first_install": False}
+    facts = {"deployment": DEPLOYMENT, "installed": DEPLOYMENT, "node_hosts": NODES}
+    facts |= {"plans": {host: [] for host in surveys}, "has_database": True}
+    facts |= {"kept": {}, "own_stores": {}, "is_first_install": False}
     flags = "restores", "moves_stores", "starts_empty_services", "ignores_edits"
     facts |= dict.fromkeys(flags, False) | changes
-    return VenueState(surveys=surveys, has_database=True, **facts)
+    return VenueState(surveys=surveys, **facts)
 
 
 @pytest.mark.parametrize("insists", [False, True])
@@ -101,7 +103,9 @@ def test_services_never_start_on_a_database_that_lacks_their_stores():
     assert "--move-stores" in refusals(plans={"c": []}, starts_empty_services=True)[0]
     assert refusals(plans={"b": []}, moves_stores=True)
     assert not refusals(plans={"c": []}, moves_stores=True)
-    assert not refusals(own_stores={"identity"})
+    assert not refusals(own_stores={"identity": "postgresql://db/identity"})
+    assert "identity.database" in refusals(own_stores={"identity": ""})[0]
+    assert not refusals(own_stores={"identity": ""}, deployment=Deployment(services=("c",)))
 
 
 def test_services_that_have_lost_their_data_wait_for_a_restore():
@@ -122,6 +126,37 @@ def test_without_a_record_only_three_empty_hosts_count_as_a_new_venue():
     for conditions in product(("whole", "empty", "down"), repeat=3):
         state = state_of(conditions, installed=None)
         assert state.may_have_run is (conditions != ("empty",) * 3)
+
+
+@pytest.mark.parametrize("installed", [ON_SQLITE, None])
+def test_two_empty_voters_are_not_started_beside_a_third(installed):
+    facts = {"deployment": ON_SQLITE, "installed": installed, "has_database": False}
+
+    assert "n1 and n2 have no data" in state_of(("empty", "empty", "whole"), **facts).refusals()[0]
+    assert not state_of(("empty", "whole", "whole"), **facts).refusals()
+
+
+def test_enabled_nodes_without_data_are_no_new_venue():
+    state = state_of(("empty",) * 3, installed=None)
+    state.surveys["a"].enabled.add("n1")
+    assert "Mount the data volumes" in state.refusals()[0]
+
+
+def test_the_host_of_the_stores_is_dropped_only_once_another_has_them():
+    moved = Deployment(services=("b",))
+    facts = {"deployment": moved, "installed": ON_SQLITE, "has_database": False}
+    state = state_of(("whole",) * 3, starts_empty_services=True, **facts)
+    state.surveys["c"].sqlite_stores = {"identity"}
+    assert not state.refusals()
+    state.surveys["b"].with_data.remove("services")
+    assert "c has the services' stores" in state.refusals()[0]
+
+
+def test_a_database_is_not_founded_under_services_that_had_another():
+    state = state_of(("empty",) * 3, restores=True)
+    state.surveys["b"].with_data.add("services")
+    assert "the services on b" in state.refusals()[0]
+    assert "--host" in state_of(("empty",) * 3, restores=True, plans={"c": []}).refusals()[0]
 
 
 def test_a_host_is_not_rebuilt_without_what_was_edited_on_the_others():
