@@ -12,6 +12,7 @@ import pytest
 
 from tests.conformance.runbook_site import poll
 from tests.guests.acme import start_acme_server
+from tests.guests.load import KINDS
 from tests.guests.machines import DOMAIN, GUESTS, PUBLIC_NAME, WEB_GUESTS, guests
 from tests.guests.venue import GuestVenue, manual
 
@@ -42,6 +43,10 @@ def serious(venue):
     """The load's set-up has turned off the second approver."""
     findings = venue.site.findings()
     return [x for x in findings if x["serious"] and x["check"] != "second-approver"]
+
+
+def warnings(venue):
+    return [x for x in venue.site.findings() if x["check"] == "health"]
 
 
 def await_whole(venue):
@@ -109,6 +114,7 @@ def test_a_host_is_destroyed_and_rebuilt(busy, host):
     install, _ = manual("### A lost host")[0].splitlines()
     assert "restarting" not in busy.site.shell(install).stdout
     await_whole(busy)
+    poll(lambda: not warnings(busy), lambda: warnings(busy))
     busy.await_everything(time.time())
 
 
@@ -131,6 +137,7 @@ def test_an_upgrade_goes_host_by_host(busy):
 
 
 def test_nothing_that_was_acknowledged_is_lost_or_doubled(busy):
+    print(f"\nacknowledged: { {x: len(busy.acknowledgements(x)) for x in KINDS} }")  # noqa: T201
     busy.stop_load()
 
 

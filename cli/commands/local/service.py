@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
+import os
 import sys
 from importlib.util import find_spec
 from pathlib import Path
@@ -15,6 +16,10 @@ from cli.framework.logs import start_logging
 from cli.framework.verb import noun
 from cli.local.local_exchange import DEFAULT_DATA, home_endpoint, running
 from cli.local.up.service_process import SERVICES_FILE
+
+RESOLVER = "native"
+"""The system's, in place of gRPC's own. That one merges the lines of /etc/hosts that share a name,
+so a connection that is meant for one node could reach another."""
 
 service = noun("service", "Services around the cluster: run, list, move-stores.")
 
@@ -71,6 +76,8 @@ def run_command(
       exchange service run web fix --endpoints 127.0.0.1:7001,127.0.0.1:7002
       exchange service run web --config services.toml --set web.listen=127.0.0.1:9090
     """
+    os.environ.setdefault("GRPC_DNS_RESOLVER", RESOLVER)
+
     from exchange.client import ClientError
     from exchange.config.start_faults import exit_status
     from exchange.config.watched_files import reload_on_hangup
