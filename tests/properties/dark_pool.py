@@ -2,8 +2,8 @@
 
 Whatever happens to the midpoint, all orders come in again one after the other into an empty pool,
 again and again until that changes nothing; a crossing session gives out lot by lot. It shares no
-code with the engine: it is told accepted orders, replaces, departures and the midpoint, and says
-which effects must follow, in order.
+code with the engine: from accepted orders, replaces, departures and the midpoint, it predicts the
+effects that must follow, in order.
 """
 
 from __future__ import annotations

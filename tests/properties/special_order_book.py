@@ -3,8 +3,8 @@
 One flat list of resting orders in time priority, searched again for each execution; stops, pegs and
 all-or-none orders are plain scans. What executes whole or not at all is tried on a deep copy of the
 whole market, where the engine reckons (`executable_qty.py`). It shares no code and no data
-structure with the engine: it is told accepted orders, replaces and departures of one instrument,
-and says which effects must follow, in order.
+structure with the engine: from the accepted orders, replaces and departures of one instrument, it
+predicts the effects that must follow, in order.
 
 Size: one market in one file, so that it can be read against the rulebook from top to bottom.
 """

@@ -154,7 +154,7 @@ class ExecutionTracker:
                         await self._take(shard, stretch)
                         await self.peer.connection.writable.wait()
                     except (UnavailableError, OverloadedError):
-                        break  # The stretch is read again after joining anew.
+                        break  # The stretch is read again after subscribing again.
             finally:
                 subscription.drop()
             await asyncio.sleep(RETRY_S / 10)

@@ -30,7 +30,7 @@ LOGON = pb.OrderSessionRequest(logon=pb.Logon())
 
 
 class Line:
-    """`UnauthenticatedQueue` on a clock that moves when it is told to."""
+    """`UnauthenticatedQueue` on a clock that the test advances."""
 
     def __init__(self, rate: int) -> None:
         self.now_s = 1000.0
