@@ -198,6 +198,9 @@ class NodeApiServer:
             lambda: self._ouch.endpoint if self._ouch else "",
             self._config.expected_services,
         )
+        self._events = EventServicer(
+            core, credentials.access_log, self._replay, heartbeat_s=heartbeat_s
+        )
         bounds = SessionBounds(limits.session_commands, limits.message_bytes)
         if core.native is not None and self._config.link_listen:
             self._links = LinkListener(core, core.native, self._config, self._shutdown)
@@ -225,9 +228,7 @@ class NodeApiServer:
             HealthScope.READING: {
                 "BackupService": BackupServicer(self._config, credentials.secret_box.path),
                 "DarkService": DarkServicer(core, heartbeat_s=heartbeat_s),
-                "EventService": EventServicer(
-                    core, credentials.access_log, self._replay, heartbeat_s=heartbeat_s
-                ),
+                "EventService": self._events,
                 "LedgerService": LedgerServicer(core),
                 "MarketDataService": MarketDataServicer(core, codec, heartbeat_s=heartbeat_s),
                 "ReferenceDataService": ReferenceDataServicer(core),
@@ -311,6 +312,12 @@ class NodeApiServer:
         }
         for name, audience in self._audiences.items():
             self._health.set(name, healthy=healthy[audience])
+
+    async def announce_stop(self) -> None:
+        """Let the audit service, if one runs, read the access log and learn of a clean stop."""
+        if self._market is not None and not self._shutdown.begun:
+            self._runtime.record_lost()
+            await self._events.announce_stop(partial(self._runtime.is_alive, "audit"))
 
     async def stop(self) -> None:
         """Stop serving; returns when no call runs any more. Safe to call twice."""

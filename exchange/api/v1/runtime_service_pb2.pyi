@@ -70,16 +70,30 @@ class SubscribeAccessEventsRequest(_message.Message):
     def __init__(self, after: _Optional[_Mapping[str, int]] = ..., packed: _Optional[bool] = ...) -> None: ...
 
 class SubscribeAccessEventsResponse(_message.Message):
-    __slots__ = ("header", "events", "last_number", "packed")
+    __slots__ = ("header", "events", "last_number", "packed", "run")
     HEADER_FIELD_NUMBER: _ClassVar[int]
     EVENTS_FIELD_NUMBER: _ClassVar[int]
     LAST_NUMBER_FIELD_NUMBER: _ClassVar[int]
     PACKED_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
     header: _common_pb2.ResponseHeader
     events: _containers.RepeatedCompositeFieldContainer[AccessEvent]
     last_number: int
     packed: PackedAccessEvents
-    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., events: _Optional[_Iterable[_Union[AccessEvent, _Mapping]]] = ..., last_number: _Optional[int] = ..., packed: _Optional[_Union[PackedAccessEvents, _Mapping]] = ...) -> None: ...
+    run: AccessLogRun
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., events: _Optional[_Iterable[_Union[AccessEvent, _Mapping]]] = ..., last_number: _Optional[int] = ..., packed: _Optional[_Union[PackedAccessEvents, _Mapping]] = ..., run: _Optional[_Union[AccessLogRun, _Mapping]] = ...) -> None: ...
+
+class AccessLogRun(_message.Message):
+    __slots__ = ("log_id", "previous_log_id", "previous_delivered", "stopping")
+    LOG_ID_FIELD_NUMBER: _ClassVar[int]
+    PREVIOUS_LOG_ID_FIELD_NUMBER: _ClassVar[int]
+    PREVIOUS_DELIVERED_FIELD_NUMBER: _ClassVar[int]
+    STOPPING_FIELD_NUMBER: _ClassVar[int]
+    log_id: str
+    previous_log_id: str
+    previous_delivered: int
+    stopping: bool
+    def __init__(self, log_id: _Optional[str] = ..., previous_log_id: _Optional[str] = ..., previous_delivered: _Optional[int] = ..., stopping: _Optional[bool] = ...) -> None: ...
 
 class PackedAccessEvents(_message.Message):
     __slots__ = ("log_id", "first_number", "origins", "rows")

@@ -61,7 +61,7 @@ from exchange.node_api.cluster_ports import ClusterControl
 from exchange.node_api.ouch.connection import commands_per_turn
 from exchange.node_api.server import NodeApiServer
 from exchange.node_api.servicers.runtime.runtime_servicer import consumer_positions
-from exchange.rpc.access.access_gaps import GapMarker
+from exchange.rpc.access.access_gaps import GapMarker, LastRunFile
 from exchange.rpc.access.access_log import RequestOrigin
 from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.access.principal import Principal
@@ -152,7 +152,7 @@ class MarketHost:
         self._traces: OrderTraces | None = None
         self._pruner: Pruner | None = None
         self._since_s = 0.0
-        self._gaps: GapMarker | None = None
+        self._run_markers: list[GapMarker | LastRunFile] = []
         self._credentials: NodeCredentials | None = None
         self._server: NodeApiServer | None = None
         self._metrics: asyncio.Server | None = None
@@ -256,8 +256,12 @@ class MarketHost:
         # Once: what somebody spoiled in the files since would end the node, and is only an alarm.
         self._credentials = self._credentials or NodeCredentials(self.config)
         access_log, owner = self._credentials.access_log, f"node {self.config.node_name}"
-        self._gaps = GapMarker(self._data.path / "access.unread", access_log, owner)
-        await asyncio.to_thread(self._gaps.open)
+        for marker in (
+            GapMarker(self._data.path / "access.unread", access_log, owner),
+            LastRunFile(self._data.path / "access.last", access_log),
+        ):
+            await asyncio.to_thread(marker.open)
+            self._run_markers.append(marker)
         self._server = NodeApiServer(
             core,
             self.config,
@@ -296,6 +300,8 @@ class MarketHost:
 
     async def close(self) -> None:
         """Stop serving, answer what was admitted. Safe after a failed `open`."""
+        if self._server is not None:
+            await self._server.announce_stop()
         for task in self._tasks:
             cancel_until_done(task)
         if self._tasks:
@@ -313,9 +319,8 @@ class MarketHost:
         if self._core is not None:
             await self._core.stop()
             self._core = self._capacity = None
-        if self._gaps is not None:
-            await asyncio.to_thread(self._gaps.close)
-            self._gaps = None
+        while self._run_markers:
+            await asyncio.to_thread(self._run_markers.pop().close)
         if self._traces is not None:
             await asyncio.to_thread(self._traces.close)
             self._traces = None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import re
 import time
 from pathlib import Path
 
@@ -55,3 +56,37 @@ class GapMarker:
                 self._path.unlink(missing_ok=True)
         except OSError as error:
             log.warning("a loss of access events would not be recorded: %s", error)
+
+
+class LastRunFile:
+    """A file that names a node's last run, and how many of its access events were delivered.
+
+    The next run reports both. If it cannot, the audit service knows that the `GapMarker` was lost
+    with the disk. So an unreadable or unwritable file causes a `gap` record, and is only logged.
+    """
+
+    def __init__(self, path: Path, access_log: AccessLog) -> None:
+        self._path = path
+        self._log = access_log
+
+    def open(self) -> None:
+        """Load the previous run into the access log, and name this one."""
+        content = self._path.read_text("ascii", "replace") if self._path.is_file() else ""
+        last_run = re.fullmatch(r"(\w+) (\d{1,19})", content)
+        if last_run and last_run[1] != self._log.log_id:
+            self._log.previous_log_id = last_run[1]
+            self._log.previous_delivered = int(last_run[2])
+        self._write(self._log.log_id, 0)
+
+    def close(self) -> None:
+        """Record a clean stop. A run without events, as after a failed start, does not count."""
+        if self._log.count:
+            self._write(self._log.log_id, self._log.delivered)
+        else:
+            self._write(self._log.previous_log_id, self._log.previous_delivered)
+
+    def _write(self, log_id: str, delivered: int) -> None:
+        try:
+            write_durably(self._path, f"{log_id} {delivered}".encode())
+        except OSError as error:
+            log.warning("the audit trail may record a gap at the next start: %s", error)

@@ -262,6 +262,7 @@ class AccessLog:
 
     Attributes:
         delivered: the last number that a reader has been sent.
+        previous_log_id, previous_delivered: those of a node's run before this one.
     """
 
     def __init__(self, gateway: str = "grpc") -> None:
@@ -269,6 +270,8 @@ class AccessLog:
         self.log_id = secrets.token_hex(8)
         self.count = 0
         self.delivered = 0
+        self.previous_log_id = ""
+        self.previous_delivered = 0
         self._items: deque[_Item] = deque(maxlen=EVENTS_MAX)
         # For each item, the number of the event before its first one.
         self._before: deque[int] = deque(maxlen=EVENTS_MAX)

@@ -25,12 +25,14 @@ from exchange.services.audit.blocks import AuditBlock
 from exchange.services.audit.cold import MOVED
 from exchange.services.audit.forks import fork_event
 from exchange.services.audit.heads import NotAuthentic, PublicKey, SignedTreeHead
+from exchange.services.audit.node_runs import NodeRuns
 from exchange.services.audit.schema import SEGMENTS
 from exchange.services.audit.shared_keyring import SharedKeyring
 from exchange.services.audit.trail import TrailReader, TrailWriter
 from exchange.services.runtime import Context, Position
 from exchange.services.runtime.cold.objects import ColdUnavailable
 from exchange.services.runtime.shard import LONG_PAGE_MS, Diverged
+from exchange.services.runtime.state.commit_reports import ALARM_S
 from exchange.services.runtime.state.rewinding import Rewind
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import BEHIND, StoreUnavailable
@@ -43,6 +45,7 @@ FLUSH_S = 1.0
 FRESH_S = 3.0
 SEAL_CHECK_S = 60.0
 SILENT_S = 30.0
+OVERFLOW_NOTICE = "a node's access log overflowed; see `exctl audit trail --kind gap`"
 
 
 def today() -> str:
@@ -83,6 +86,8 @@ class AuditRecorder:
         self._cursors, self._advanced = dict(writer.tip.cursors), asyncio.Event()
         self._flushing, self._sealing, self._dirty = asyncio.Lock(), asyncio.Lock(), asyncio.Event()
         self._writing, self._is_broken = asyncio.Lock(), False
+        self._nodes = NodeRuns(writer.tip.nodes)
+        self._overflowed_at: float | None = None
 
     async def run(self) -> None:
         """Record until cancelled."""
@@ -123,7 +128,12 @@ class AuditRecorder:
             if self._waiting or today() > self.writer.tip.day:
                 block = AuditBlock.of(self._batches, self._access, self._ctx.directory)
                 self._batches, self._access, self._waiting = [], [], 0
-                append = partial(self.writer.append, block=block, day=today())
+                runs, day = dict(self._nodes.runs), today()
+
+                def append(db: sa.Connection) -> None:
+                    self.writer.tip.nodes = runs
+                    self.writer.append(db, block, day)
+
                 await self.write(append, self._position)
 
     async def write(
@@ -220,25 +230,48 @@ class AuditRecorder:
 
     async def _follow_access(self) -> None:
         cursors = self._cursors
-        async for page in self._ctx.packed_access_events(cursors):
-            log_id, numbers = page.log_id, numbers_in(page)
-            if lost := numbers[0] - cursors.get(log_id, 0) - 1:
-                self._gap(f"{lost} access events overflowed the buffer of node run {log_id}")
-            cursors[log_id] = numbers[-1]
-            self._access.append(page)
-            await self._added(len(numbers))
+        async for message in self._ctx.access_messages(cursors):
+            page, numbers, overflowed = message.packed, numbers_in(message.packed), 0
+            if numbers:
+                log_id = page.log_id
+                if overflowed := numbers[0] - cursors.get(log_id, 0) - 1:
+                    self._gap(
+                        f"{overflowed} access events overflowed the buffer of node run {log_id}"
+                    )
+                cursors[log_id] = numbers[-1]
+                self._access.append(page)
+            is_news = self._nodes.is_news(message)
+            if gap := self._nodes.observe(message, cursors):
+                self._node_gap(gap)
+            if numbers or is_news:
+                await self._added(len(numbers) + is_news)
+            if is_news:
+                await self.flush()  # a standby must know of the run before this host is lost
+            if overflowed:
+                await self._note_overflow()
 
     async def _watch_nodes(self) -> None:
-        """A node reports its own loss at its next start, which may never come."""
-        heard: dict[str, float] = {}
+        """Record the nodes that vanish, and end the alarm of an overflow."""
         while True:
-            heard |= dict.fromkeys(self._ctx.answering_nodes, now := time.monotonic())
-            for name in [name for name, at in heard.items() if now - at > SILENT_S]:
-                del heard[name]
-                text = f"node {name} stopped answering; its last access events may be lost"
-                self._access.append(gap_event(text))
-                await self._added(1)
+            if gaps := self._nodes.drop_silent(self._ctx.answering_nodes, SILENT_S):
+                for gap in gaps:
+                    self._node_gap(gap)
+                await self._added(len(gaps))
+            if self._overflowed_at and time.monotonic() > self._overflowed_at + ALARM_S:
+                self._overflowed_at = None
+                self.store.on_gap(0, self.store.gap(0))  # pruned events keep the same alarm raised
             await asyncio.sleep(SILENT_S / 30)
+
+    async def _note_overflow(self) -> None:
+        is_first = self._overflowed_at is None
+        self._overflowed_at = time.monotonic()
+        if is_first:
+            await self._ctx.notice(OVERFLOW_NOTICE)
+
+    def _node_gap(self, text: str) -> None:
+        """No alarm: the loss of a node has its own, and the operator cannot undo this one."""
+        self._ctx.log.warning("%s", text)
+        self._access.append(gap_event(text))
 
     def _gap(self, text: str) -> None:
         self._ctx.alarm("gap", text)

@@ -15,6 +15,7 @@ from exchange.services.audit.blocks import AuditBlock, mentions
 from exchange.services.audit.forks import Forks, forks_in
 from exchange.services.audit.heads import NotAuthentic, SignedTreeHead
 from exchange.services.audit.keyring import Keyring
+from exchange.services.audit.node_runs import NodeRun
 from exchange.services.audit.schema import BLOCKS, INDEX, NODES, SEGMENTS, TIP
 from exchange.services.runtime.cold.lists import RankedColdList
 from exchange.services.runtime.state.bulk import insert
@@ -37,6 +38,7 @@ class TrailTip(msgspec.Struct, omit_defaults=True):
         cursors: the last stored number of each node's access log.
         day, sealed: the UTC date and first leaf of the open segment.
         forks: an index of the fork records.
+        nodes: the last run of each node, by its name.
     """
 
     head: SignedTreeHead
@@ -45,6 +47,7 @@ class TrailTip(msgspec.Struct, omit_defaults=True):
     day: str = ""
     sealed: int = 0
     forks: Forks = []
+    nodes: dict[str, NodeRun] = {}
 
 
 def index_key(field: str, value: int) -> int:

@@ -14,7 +14,11 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeVar
 
 from prometheus_client import CollectorRegistry
 
-from exchange.api.v1.runtime_service_pb2 import AccessEvent, PackedAccessEvents
+from exchange.api.v1.runtime_service_pb2 import (
+    AccessEvent,
+    PackedAccessEvents,
+    SubscribeAccessEventsResponse,
+)
 from exchange.cancellation import cancel_until_done
 from exchange.client.feeds.events import Position
 from exchange.config.address import join_address
@@ -29,6 +33,7 @@ from exchange.rpc.call import Policy
 from exchange.services.runtime.access import listeners
 from exchange.services.runtime.access.access_events import (
     read_access_events,
+    read_access_messages,
     read_packed_access_events,
     unread_access_logs,
 )
@@ -360,6 +365,8 @@ class Context(Clients, Generic[C]):
     ) -> None:
         """Report a login, logout, refusal or action to the audit trail."""
         RequestOrigin(self.access_log, principal or NOBODY, "", action).record(kind, detail)
+        if kind == "login":
+            self._link.access_due.set()
 
     def access_events(self, after: Mapping[str, int]) -> AsyncGenerator[list[AccessEvent], None]:
         """Pages of all nodes' access logs. `after` maps `log_id` to the last `number` stored."""
@@ -370,6 +377,12 @@ class Context(Clients, Generic[C]):
     ) -> AsyncGenerator[PackedAccessEvents, None]:
         """As `access_events`, without an object per event."""
         return read_packed_access_events(self._link, after)
+
+    def access_messages(
+        self, after: Mapping[str, int]
+    ) -> AsyncGenerator[SubscribeAccessEventsResponse, None]:
+        """As `packed_access_events`, with each node's name and run, also while it has no events."""
+        return read_access_messages(self._link, after)
 
     async def unread_access_logs(self, after: Mapping[str, int]) -> dict[str, int]:
         """The numbers that `access_events` must reach to have read everything logged so far."""

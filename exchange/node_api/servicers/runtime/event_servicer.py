@@ -29,6 +29,8 @@ CATCH_UP_S = 1.0
 
 ACCESS_PERIOD_S = 0.1
 ACCESS_PAGE = 1000
+ANNOUNCE_S = 5.0
+"""How long a stop waits for a reader of the access log, whose standby may be taking over."""
 
 Replay = Callable[[pb.SubscribeEventsRequest], AsyncGenerator[pb.SubscribeEventsResponse, None]]
 """The archived events after a position."""
@@ -44,6 +46,17 @@ class EventServicer:
         self._core = core
         self._access_log = access_log
         self._heartbeat_s = heartbeat_s
+        self._is_stopping = False
+        self._is_stop_read = False
+
+    async def announce_stop(self, expects_reader: Callable[[], bool]) -> None:
+        """Report a clean stop on the access log's streams, and wait until a reader has that."""
+        self._is_stopping = True
+        deadline = time.monotonic() + ANNOUNCE_S
+        while expects_reader() and time.monotonic() < deadline:
+            if self._is_stop_read:
+                return
+            await asyncio.sleep(ACCESS_PERIOD_S / 10)
 
     async def SubscribeEvents(
         self, request: pb.SubscribeEventsRequest, call: Call
@@ -111,8 +124,17 @@ class EventServicer:
         """This node's access log after the reader's cursor."""
         log, due = self._access_log, 0.0
         after = request.after.get(log.log_id, 0)
-        while log.count > after or not call.shutdown.begun:
-            page = pb.SubscribeAccessEventsResponse(header=response_header(self._core))
+        run = pb.AccessLogRun(
+            log_id=log.log_id,
+            previous_log_id=log.previous_log_id,
+            previous_delivered=log.previous_delivered,
+        )
+        is_last_round = False
+        while log.count > after or not is_last_round:
+            is_last_round = call.shutdown.begun  # the calls in flight get one more period
+            if run.stopping != self._is_stopping:
+                run.stopping, due = self._is_stopping, 0.0
+            page = pb.SubscribeAccessEventsResponse(header=response_header(self._core), run=run)
             count = 0
             if log.count > after:
                 async with self._core.feeds.read_scheduler.slice():
@@ -130,6 +152,7 @@ class EventServicer:
                 due = time.monotonic() + self._heartbeat_s
             if count < ACCESS_PAGE:
                 await asyncio.sleep(ACCESS_PERIOD_S)
+                self._is_stop_read |= run.stopping  # a reader that stops too has left by now
         raise call.end_of_stream()
 
     async def _check_start(self, reader: EventReader, seq: int, ts_ns: int) -> None:

@@ -20,6 +20,7 @@ from exchange.errors import invalid
 from exchange.feeds.readers.lag import lag_events
 from exchange.feeds.refdata.records import Records
 from exchange.model.store.namespaces import CONSUMERS, LEASES
+from exchange.rpc.access.access_gaps import gap_event
 from exchange.rpc.access.auth import TokenAuthenticator
 from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.access.identities import invalid_token, predates_fork
@@ -31,6 +32,9 @@ from exchange.rpc.translate.header import response_header
 from exchange.sequencer.ports import PRIMARY
 
 LOST_S = 10.0
+SILENT_S = 30.0
+"""After this long without a heartbeat, a process's unsent access events count as lost."""
+
 START_S = 10.0
 """Services get this long to report to a node that has just started."""
 
@@ -64,6 +68,7 @@ class RuntimeServicer:
         self._core = core
         self._credentials = credentials
         self._instances: dict[str, tuple[float, list[pb.ServiceStatus]]] = {}
+        self._recorded_until = self._started_at
         self._renewed: dict[str, tuple[int, float]] = {}
         self._lease_change = asyncio.Lock()
 
@@ -71,6 +76,8 @@ class RuntimeServicer:
         """Register a process's services, and send it the tokens and revocations that changed."""
         core, authenticator = self._core, self._credentials.keys.inner
         self._instances.pop(request.instance, None)
+        if self._unrecorded(SILENT_S):
+            self.record_lost()
         if len(self._instances) >= INSTANCES_MAX:
             del self._instances[next(iter(self._instances))]  # silent for longest
         for service in request.services:
@@ -101,6 +108,45 @@ class RuntimeServicer:
                     serials = [f"{serial:x}" for _, serial in numbers]
                     response.revoked.add(issuer=issuer, serial_numbers=serials)
         return response
+
+    def record_lost(self) -> None:
+        """Add a `gap` to the access log for the processes that vanished without deregistering.
+
+        Their own markers of an unclean stop may have been destroyed with their host.
+        """
+        lost = self._unrecorded(LOST_S)
+        if not lost:
+            return
+        heard_at = [self._instances[instance][0] for instance in lost]
+        self._recorded_until = max(heard_at)
+        names = sorted({row.name for instance in lost for row in self._instances[instance][1]})
+        hosts = sorted({self._instances[instance][1][0].host or instance for instance in lost})
+        silent_s = time.monotonic() - min(heard_at)
+        detail = (
+            f"services {', '.join(names)} on {', '.join(hosts)} stopped reporting to node "
+            f"{response_header(self._core).node} {silent_s:.0f} s before this record; "
+            "their last access events may be lost"
+        )
+        self._credentials.access_log.add(gap_event(detail))
+
+    def is_alive(self, name: str) -> bool:
+        """Whether a copy of a service is active or may take over."""
+        now = time.monotonic()
+        return any(
+            row.name == name and row.state != "failed"
+            for heard_at, services in self._instances.values()
+            if now - heard_at < LOST_S
+            for row in services
+        )
+
+    def _unrecorded(self, silent_s: float) -> list[str]:
+        """The instances that have been silent for so long, and have no `gap` yet."""
+        until = time.monotonic() - silent_s
+        return [
+            instance
+            for instance, (heard_at, _) in self._instances.items()
+            if self._recorded_until < heard_at < until
+        ]
 
     async def ListServices(
         self, request: pb.ListServicesRequest, call: Call

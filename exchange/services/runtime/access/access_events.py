@@ -67,8 +67,18 @@ async def read_packed_access_events(
     link: ClusterConnection, after: Mapping[str, int]
 ) -> AsyncGenerator[pb.PackedAccessEvents, None]:
     """As `read_access_events`, without an object per event."""
+    async with aclosing(read_access_messages(link, after)) as messages:
+        async for message in messages:
+            if message.packed.rows:
+                yield message.packed
+
+
+async def read_access_messages(
+    link: ClusterConnection, after: Mapping[str, int]
+) -> AsyncGenerator[pb.SubscribeAccessEventsResponse, None]:
+    """Every node's messages in order, also those without events. Events are in `packed`."""
     cursors = dict(after)
-    pages: asyncio.Queue[pb.PackedAccessEvents | ClientError] = asyncio.Queue(len(link.nodes))
+    pages = asyncio.Queue[pb.SubscribeAccessEventsResponse | ClientError](len(link.nodes))
 
     async def follow(node: NodeMonitor) -> None:
         while True:
@@ -77,13 +87,11 @@ async def read_packed_access_events(
                 try:
                     async with aclosing(node.stream("SubscribeAccessEvents", request)) as stream:
                         async for message in stream:
-                            # Nodes up to 0.3.0 send `events`.
-                            page = (
-                                packed_events(message.events) if message.events else message.packed
-                            )
-                            if numbers := numbers_in(page):
-                                cursors[page.log_id] = numbers[-1]
-                                await pages.put(page)
+                            if message.events:  # from a node up to 0.3.0
+                                message.packed.CopyFrom(packed_events(message.events))
+                            if numbers := numbers_in(message.packed):
+                                cursors[message.packed.log_id] = numbers[-1]
+                            await pages.put(message)
                 except ClientError as error:
                     await pages.put(error)
             await asyncio.sleep(RESUBSCRIBE_S)

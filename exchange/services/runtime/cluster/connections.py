@@ -166,6 +166,7 @@ class ClusterConnection:
         latest: the last answer of the primary, or of another node while there is none.
         ouch_endpoint: of the last primary that answered; no other node accepts logins.
         link_problems: `GatewayLinkDialer.problems` of all its clients.
+        access_due: set to send the process's access events without waiting for the next period.
     """
 
     def __init__(self, settings: Settings, instance: str, lock_id: str = "") -> None:
@@ -177,6 +178,7 @@ class ClusterConnection:
         self.statuses: Callable[[], list[pb.ServiceStatus]] = list
         self.covering: list[str] = []
         self.link_problems: dict[tuple[str, ...], str] = {}
+        self.access_due = asyncio.Event()
         access = settings.cluster
         self._endpoints = settings.endpoints
         self._leaderless_at: float | None = time.monotonic()

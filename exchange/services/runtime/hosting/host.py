@@ -164,8 +164,12 @@ class ServiceHost:
                 await self.watch(POLL_S)
 
     async def _keep_flushing(self) -> None:
+        due = self.shared.link.access_due
         while True:
-            await asyncio.sleep(REPORT_S)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(REPORT_S):
+                    await due.wait()
+            due.clear()
             await self._flush()
 
     async def _flush(self) -> None:

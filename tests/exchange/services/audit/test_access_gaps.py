@@ -38,7 +38,7 @@ async def test_a_node_that_stopped_while_nobody_read_leaves_a_record(tmp_path):
         assert await recorded(v, "of node n1 stopped with") == 1
 
 
-async def test_a_node_that_stays_away_leaves_a_record(tmp_path, monkeypatch):
+async def test_a_node_that_stays_away_after_a_clean_stop_leaves_none(tmp_path, monkeypatch):
     monkeypatch.setattr(recorder, "SILENT_S", 0)
     async with venue(tmp_path, "audit", demo=False) as v:
         config = v.node.config
@@ -46,7 +46,9 @@ async def test_a_node_that_stays_away_leaves_a_record(tmp_path, monkeypatch):
         await eventually(lambda: not v.context("audit").connected)
         await v.start_node(replace(config, listen=v.endpoint))
         await eventually(v.admin.services)
-        assert await recorded(v, "node n1 stopped answering")
+        await eventually(lambda: v.context("audit").connected)
+        await v.host.shared.link.report()
+        assert not await audit_records(v.admin, kinds=["gap"])
 
 
 async def test_a_service_whose_buffer_overflows_leaves_a_record(tmp_path, monkeypatch):
