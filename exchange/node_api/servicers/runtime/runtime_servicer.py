@@ -68,7 +68,7 @@ class RuntimeServicer:
         self._core = core
         self._credentials = credentials
         self._instances: dict[str, tuple[float, list[pb.ServiceStatus]]] = {}
-        self._recorded_until = self._started_at
+        self._recorded_until = self._heard_at = self._hearing_since = self._started_at
         self._renewed: dict[str, tuple[int, float]] = {}
         self._lease_change = asyncio.Lock()
 
@@ -76,8 +76,7 @@ class RuntimeServicer:
         """Register a process's services, and send it the tokens and revocations that changed."""
         core, authenticator = self._core, self._credentials.keys.inner
         self._instances.pop(request.instance, None)
-        if self._unrecorded(SILENT_S):
-            self.record_lost()
+        self._watch_silence()
         if len(self._instances) >= INSTANCES_MAX:
             del self._instances[next(iter(self._instances))]  # silent for longest
         for service in request.services:
@@ -138,6 +137,15 @@ class RuntimeServicer:
             if now - heard_at < LOST_S
             for row in services
         )
+
+    def _watch_silence(self) -> None:
+        """Record lost processes. If this node was out of reach, they first get time to report."""
+        now = time.monotonic()
+        if now - self._heard_at > LOST_S:
+            self._hearing_since = now
+        self._heard_at = now
+        if now - self._hearing_since > LOST_S and self._unrecorded(SILENT_S):
+            self.record_lost()
 
     def _unrecorded(self, silent_s: float) -> list[str]:
         """The instances that have been silent for so long, and have no `gap` yet."""

@@ -331,9 +331,18 @@ class ClusterConnection:
     async def close(self) -> None:
         """Deregister and disconnect."""
         self.statuses, self.covering = list, []
-        await self.report()
+        await asyncio.gather(*map(self._deregister, self.nodes))
         for client in (self.client, self.reader, *(node.client for node in self.nodes)):
             await client.close()
+
+    async def _deregister(self, node: NodeMonitor) -> None:
+        """Wait out a moment without lease: a node that misses this takes the process for lost."""
+        deadline = time.monotonic() + DOWN_S
+        if node.role:
+            await self._heartbeat(node)
+        while node.problem.startswith("NO_LEASE") and time.monotonic() < deadline:
+            await self._heartbeat(node)
+            await asyncio.sleep(RETRY_S)
 
     async def _heartbeat(self, node: NodeMonitor) -> None:
         known = self.latest

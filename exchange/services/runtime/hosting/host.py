@@ -29,6 +29,8 @@ from exchange.services.runtime.settings import ProcessPlan
 POLL_S = 0.01
 PATIENCE_S = 5.0
 REPORT_S = 0.5
+LAST_REPORT_S = 5.0
+"""How long a stop waits to send the last access events; the primary may be stopping too."""
 
 
 class ServiceHost:
@@ -131,7 +133,7 @@ class ServiceHost:
             cancel_until_done(task)
         await asyncio.gather(*self._tasks, return_exceptions=True)
         with suppress(TimeoutError):  # the cluster may have stopped first
-            async with asyncio.timeout(2 * REPORT_S):
+            async with asyncio.timeout(LAST_REPORT_S):
                 await self._flush()
         await self._cleanup.aclose()
 

@@ -8,6 +8,7 @@ import subprocess
 import sys
 from contextlib import AsyncExitStack
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -15,6 +16,7 @@ from cli.local.cluster_files import DEMO_KINDS, lay_out
 from cli.local.ports import free_port
 from exchange.client import ClientError
 from exchange.config.node_config import load_config
+from exchange.errors import NotServing
 from exchange.node_api.servicers.runtime import runtime_servicer
 from exchange.rpc.access import access_log
 from exchange.services.audit import recorder
@@ -88,7 +90,7 @@ async def hosts(tmp_path):
         for name in ("n1", "n2"):
             await hosts.has_read(name, runs=1)
         roles = {node.role: node.name for node in hosts.host.shared.link.nodes}
-        hosts.follower = roles["standby"]
+        hosts.primary, hosts.follower = roles["primary"], roles["standby"]
         yield hosts
 
 
@@ -113,8 +115,9 @@ async def test_a_node_destroyed_with_the_active_audit_leaves_a_record(
     assert await gaps(hosts.admin) == [detail]
 
 
-async def test_a_host_that_is_shut_down_for_long_leaves_no_record(hosts, monkeypatch):
-    name = hosts.follower
+@pytest.mark.parametrize("role", ["primary", "follower"])
+async def test_a_host_that_is_shut_down_for_long_leaves_no_record(hosts, monkeypatch, role):
+    name = getattr(hosts, role)
     monkeypatch.setattr(recorder, "SILENT_S", SILENT_S)
     await hosts.start_audit("second")
     await asyncio.gather(hosts.host.stop(), hosts.shut_down(name))
@@ -122,6 +125,24 @@ async def test_a_host_that_is_shut_down_for_long_leaves_no_record(hosts, monkeyp
     hosts.launch(name)
     await hosts.has_read(name, runs=2)
     assert await gaps(hosts.admin) == []
+
+
+async def test_a_node_that_refuses_calls_for_a_while_records_no_loss(tmp_path, lease_clock):
+    async with venue(tmp_path, "audit", demo=False) as v:
+        stopping = await v.start_services("backup", config={"data_dir": "stopping"})
+        running = await v.start_services("backup", config={"data_dir": "running"})
+        no_lease = NotServing("NO_LEASE", "another node is lost")
+        with mock.patch.object(v.node.core.leadership, "refuse_reads", side_effect=no_lease):
+            await eventually(lambda: not running.shared.link.connected)
+            stop = asyncio.create_task(stopping.stop())
+            lease_clock.advance(runtime_servicer.SILENT_S)
+            await asyncio.sleep(0.5)
+        await stop
+        for _ in range(2 * int(runtime_servicer.LOST_S)):
+            lease_clock.advance(1)
+            await asyncio.sleep(0.05)
+            await asyncio.gather(running.shared.link.report(), v.host.shared.link.report())
+        assert await gaps(v.admin) == []
 
 
 async def test_a_restart_of_the_whole_venue_leaves_no_record(tmp_path):
