@@ -72,6 +72,8 @@ def counting_commands() -> Iterator[None]:
 
     async def counted(caller: Caller, method: Any, request: Any, key: str, **options: Any) -> Any:
         tripwire = TRIPWIRE.get()
+        if tripwire and tripwire.is_tripped and getattr(request, "namespace", "") == COMMITS:
+            raise TimeoutError  # a killed service does not report the commits of its stop
         if tripwire is None or not _is_command(request):
             return await send(caller, method, request, key, **options)
         await tripwire.before(request)

@@ -464,6 +464,10 @@ class Context(Clients, Generic[C]):
             await self.notice(text.format(url=store.engine.url, service=self.name))
         if count.moves or (writer.is_leased and reported.keys() - {writer.place}):
             await commit_reports.report(client, count)  # the other stores are now stale
+        elif count.is_open and not count.is_new:
+            await commit_reports.report(client, count)  # copies from before this run are behind
+        if count.is_open:  # fenced, or a deposed copy would make its successor's store look stale
+            self.cleanup.push_async_callback(commit_reports.report, self.home.client, count)
         if writer.store_moves:
             self.spawn(commit_reports.watch_moves(self.records, self.name, store, count))
         if store.engine.dialect.name != "sqlite":  # before a standby gets the lease

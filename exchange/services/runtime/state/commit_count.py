@@ -3,6 +3,8 @@
 Each writer has its own counter row, so one writer's commits cannot hide another's loss. A data
 directory that is cloned, moved or rebooted is a new writer, and first checks the row of the former.
 The outside copies are written after the commit. They may lag, and so never cause a false alarm.
+So an SQLite store also records its inode and whether it is open: a copy of an open store may lack
+commits that no outside copy knows of.
 """
 
 from __future__ import annotations
@@ -23,6 +25,7 @@ import sqlalchemy as sa
 from xxhash import xxh3_64_intdigest
 
 from exchange.services.runtime.state.store_errors import CannotOpenStore, StoreWentBack
+from storage.durable import fsync_directory
 
 _FILE = struct.Struct("<8sQQ?")  # writer, cluster, commits, whether a loss is still to be handled
 _BUFFERED_AT, _FILE_BYTES = 32, 40
@@ -78,6 +81,7 @@ class CommitLoss(Enum):
     REBUILT = auto()
     NOT_RESTORED = auto()
     TAKEN_OVER = auto()
+    COPIED_OPEN = auto()
 
     @property
     def is_alarming(self) -> bool:
@@ -103,6 +107,8 @@ class CommitCount:
 
     Attributes:
         row, key: its names in the database and in the log.
+        is_new: whether `load` found a database that was never counted.
+        is_open: whether `load` has marked the store, an SQLite file with original data, as open.
         original: the number of the newest commit that may hold what nothing gives back.
         buffered: one number in the file, for a service that commits to a log of its own first and
             compares the two itself. Setting it takes no system call. A loss clears it.
@@ -111,7 +117,9 @@ class CommitCount:
     def __init__(self, service: str, writer: StoreWriter, path: Path) -> None:
         self.row, self.key = f"{service}#{writer.name}", f"{service}#{writer.place}"
         self.store = self.commits = self.original = self.moves = 0
+        self.is_new = self.is_open = False
         self._moves_row = f"{service}#.moves"
+        self._inode_row, self._open_row = f"{service}#.inode", f"{service}#.open"
         self._service, self._writer = service, writer
         self._cluster = xxh3_64_intdigest(writer.cluster_id.encode()) >> 1
         self._is_lost, self._path, self._leased_at = False, path, 0
@@ -146,7 +154,7 @@ class CommitCount:
         prefix, is_empty = f"{self._service}#", not any(rows.values())
         if is_new := prefix not in rows:
             _put(db, prefix, rows.setdefault(prefix, secrets.randbits(62)))
-        self.store = rows[prefix]
+        self.store, self.is_new = rows[prefix], is_new
         former, cluster, commits, was_lost = _FILE.unpack_from(self._map)
         saved = WriterCommits(0, commits, former.decode(errors="replace"), cluster)
         known = [saved, *self._relevant(db, reported, saved.writer, is_empty=is_empty)]
@@ -156,11 +164,13 @@ class CommitCount:
             return one.cluster == self._cluster and one.commits > max(stored)
 
         self._locate(db)
+        is_copy = self._claim_file(db, rows, has_count_file=bool(saved.commits))
         ahead = [one for one in self._elsewhere(reported) if is_lacking(one)]
         if self._writer.store_moves and (saved.commits or is_new):
             self.require_newest(db, reported)
             # A clone replaces nothing, but it lacks what its original has committed since.
-            ahead = [one for one in ahead if one.writer == saved.writer != self._writer.name]
+            if not is_copy:
+                ahead = [one for one in ahead if one.writer == saved.writer != self._writer.name]
         elif self._writer.store_moves:
             self.moves = 1 + max([rows.get(self._moves_row, 0), *(x.moves for x in ahead)])
             _put(db, self._moves_row, self.moves)
@@ -171,6 +181,8 @@ class CommitCount:
             loss = CommitLoss.EMPTIED if is_empty else CommitLoss.WENT_BACK
         elif ahead:
             loss = CommitLoss.TAKEN_OVER
+        elif is_copy and rows.get(self._open_row) == self._cluster:
+            loss = CommitLoss.COPIED_OPEN
         if loss:
             for one in filter(is_lacking, (saved, *reported.values())):
                 # Not the writer's own row: if that one still runs, it must notice the loss too.
@@ -186,6 +198,30 @@ class CommitCount:
         self.original = 0 if self._writer.is_derived else self.commits
         _put(db, self.row, self.commits + 1)
         return CommitLoss.REBUILT if loss and is_empty and self._writer.is_derived else loss
+
+    def _claim_file(
+        self, db: sa.Connection, rows: Mapping[str, int], *, has_count_file: bool
+    ) -> bool:
+        """Mark an SQLite store as open. Returns whether its file is a copy of the last one used."""
+        file = Path(db.engine.url.database or "")
+        if db.dialect.name != "sqlite" or self._writer.is_derived or not file.is_file():
+            return False
+        inode = file.stat().st_ino % 2**63
+        _put(db, self._inode_row, inode)
+        _put(db, self._open_row, self._cluster)
+        self.is_open = True
+        # A restored file can get the inode of the one that it replaces, but has no count file.
+        is_restored = not has_count_file and file.is_relative_to(self._path.parent)
+        return self._inode_row in rows and (is_restored or rows[self._inode_row] != inode)
+
+    def mark_closed(self, db: sa.Connection) -> None:
+        """Record a clean stop, after which a copy of the store is complete."""
+        db.execute(_DELETE, {"row": self._open_row})
+
+    def sync(self) -> None:
+        """Make the file durable, so that a power cut does not look like a restore. Blocks."""
+        os.fsync(self._file.fileno())
+        fsync_directory(self._path.parent)
 
     def is_replaced(self, reported: Mapping[str, WriterCommits]) -> bool:
         """Whether a later move of this store is reported from another address."""

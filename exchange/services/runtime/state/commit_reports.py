@@ -41,6 +41,10 @@ NOTICES = {
         "it has taken over from a copy with another database, whose last changes {url} lacks. What "
         "follows from the log is recovered; repeat other recent changes"
     ),
+    CommitLoss.COPIED_OPEN: (
+        "its database {url} is a backup or copy of one that was not closed cleanly, so it may lack "
+        "the last changes. What follows from the log is recovered; check other recent changes"
+    ),
     CommitLoss.NOT_RESTORED: (
         "its database {url} was not restored with the log, and starts empty. It gets back only "
         "what follows from the log"

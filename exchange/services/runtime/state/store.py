@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import time
 import zlib
 from collections.abc import Callable, Mapping, Sequence
@@ -34,6 +35,8 @@ from exchange.services.runtime.state.store_errors import (
     StoreWentBack,
 )
 
+log = logging.getLogger("lockstep.services")
+
 T = TypeVar("T")
 Migration = Callable[[Operations], None]
 """One step of a store's version, which covers its tables and the documents in their rows.
@@ -44,6 +47,7 @@ A released step never changes, so it must not use the live table definitions.
 TIMEOUT_S = 15.0
 READ_TIMEOUTS, MIGRATION_TIMEOUTS = 4, 40
 PROBE_TIMEOUT_S = 3.0
+CLOSE_TIMEOUT_MS = 1000
 READERS = 4
 """Threads of one store. Stuck queries must not take those that other services share."""
 
@@ -165,6 +169,8 @@ class Store:
         loss = await self.write(load)
         commits.committed(is_original=False)
         self.commits = commits
+        if commits.is_open:
+            await asyncio.get_running_loop().run_in_executor(self._writer, commits.sync)
         return loss
 
     async def guard(self) -> None:
@@ -336,8 +342,19 @@ class Store:
         """Finish the running write and disconnect."""
         self._readers.shutdown(wait=False, cancel_futures=True)
         await asyncio.to_thread(self._writer.shutdown)
+        if self.commits and self.commits.is_open:
+            self.commits.is_open = False
+            await asyncio.to_thread(self._mark_closed, self.commits)
         self.engine.dispose()
         self.probe_engine.dispose()
+
+    def _mark_closed(self, commits: CommitCount) -> None:
+        try:
+            with self.engine.begin() as db:
+                db.exec_driver_sql(f"PRAGMA busy_timeout={CLOSE_TIMEOUT_MS}")
+                commits.mark_closed(db)
+        except sa.exc.DatabaseError as error:  # a copy then counts as one of a running service
+            log.warning("the %s store has no record of this clean stop: %s", self.name, error.orig)
 
     def allow(self, db: sa.Connection, timeouts: int) -> None:
         """Give each statement of a writing transaction this many times the timeout.

@@ -10,9 +10,11 @@ from cli.local.ports import free_port
 from exchange.api.v1.fix_service_pb2 import ResetFixSessionRequest
 from exchange.services.fix import buffered_store
 from exchange.services.runtime.hosting import runner
+from exchange.services.runtime.ipc import directory_lock
 from exchange.services.runtime.state import commit_reports
 from exchange.services.runtime.state.commit_reports import reported_counts
 from tests.exchange.services.fix.rig import Trader, gateway_process
+from tests.exchange.services.runtime.test_copied_stores import roll_back, unreported
 from tests.exchange.services.runtime.test_lost_commits import has_noticed
 from tests.service_rig import venue
 from tests.waiting import eventually
@@ -74,8 +76,9 @@ async def test_commits_that_only_the_redo_log_had_are_missed(tmp_path, monkeypat
         await trader.logout()
         shutil.copytree(folder, tmp_path / "killed", ignore=PARTIAL)
         at_kill = count.read_bytes()
-        await v.stop("fix")
-        put_back(tmp_path / ("old" if is_lossy else "killed"), folder)
+        with unreported():
+            await v.stop("fix")
+        roll_back(tmp_path / ("old" if is_lossy else "killed"), folder)
         count.write_bytes(at_kill)
         await v.restart("fix")
         if is_lossy:
@@ -97,8 +100,9 @@ async def test_a_damaged_redo_log_raises_the_alarm_and_sessions_reset(tmp_path, 
         await trader.ask(ORDER + "a", "150=0")
         await trader.logout()
         shutil.copytree(folder, tmp_path / "killed", ignore=PARTIAL)
-        await v.stop("fix")
-        put_back(tmp_path / "killed", folder)
+        with unreported():
+            await v.stop("fix")
+        roll_back(tmp_path / "killed", folder)
         count.write_bytes(flushed)
         content = bytearray((folder / "redo-log").read_bytes())
         content[content.rindex(text)] ^= 1
@@ -188,3 +192,40 @@ async def test_a_clone_reuses_no_number_that_its_original_has_sent_since(tmp_pat
         clone = await v.start_services("fix", config={"data_dir": "clone"})
         trader.address = clone.endpoints["fix"]
         await must_reset(trader)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("copied", ["services", "services/fix"])
+async def test_a_copy_of_a_running_gateway_reuses_no_number(tmp_path, copied):
+    port, data = free_port(), tmp_path / "services"
+    async with venue(tmp_path, config={"data_dir": "rig"}) as v:
+        trader = Trader(f"127.0.0.1:{port}", await v.api_key("alice"))
+        async with gateway_process(data, v.endpoint, port):
+            await (await trader.logon()).ask(ORDER + "a", "150=0")
+            shutil.copytree(tmp_path / copied, tmp_path / "old", ignore=PARTIAL)
+            await trader.ask(ORDER + "b", "150=0")
+        await trader.ended()
+        data.rename(tmp_path / "destroyed")
+        shutil.copytree(tmp_path / "old", tmp_path / copied)
+        async with gateway_process(data, v.endpoint, port):
+            await must_reset(trader)
+
+
+async def test_a_clone_needs_no_periodic_report_of_its_original(tmp_path, monkeypatch):
+    async with venue(tmp_path, "fix") as v:
+        trader = Trader(v.endpoints["fix"], await v.api_key("alice"))
+        await (await trader.logon()).logout()
+        await v.host.stop()
+        shutil.copytree(tmp_path / "services", tmp_path / "clone")
+        (tmp_path / "boot_id").write_text("after a reboot")
+        monkeypatch.setattr(directory_lock, "BOOT_ID", tmp_path / "boot_id")
+        v.host = await v.start_services("fix")
+        trader.address = v.endpoints["fix"]
+        await (await trader.logon()).logout()
+        clone = await v.start_services("fix", config={"data_dir": "clone"})
+        trader.address = clone.endpoints["fix"]
+        await must_reset(trader)
+        await clone.stop()
+        clone = await v.start_services("fix", config={"data_dir": "clone"})
+        trader.address = clone.endpoints["fix"]
+        await (await trader.logon()).logout()

@@ -247,7 +247,9 @@ async def test_a_clone_with_its_own_store_is_not_compared_with_the_original(
     tmp_path, monkeypatch, eager
 ):
     async with venue(tmp_path, demo=False, s=keeper()) as v:
+        await v.stop("s")
         shutil.copytree(tmp_path / "services", tmp_path / "copy")
+        await v.restart("s")
         await write_and_report(v.host, 5)
         await v.stop("s")
         (tmp_path / "services").rename(tmp_path / "original")
