@@ -61,7 +61,7 @@ from exchange.node_api.cluster_ports import ClusterControl
 from exchange.node_api.ouch.connection import commands_per_turn
 from exchange.node_api.server import NodeApiServer
 from exchange.node_api.servicers.runtime.runtime_servicer import consumer_positions
-from exchange.rpc.access.access_gaps import GapMarker, LastRunFile
+from exchange.rpc.access.access_gaps import CarriedEvents, GapMarker, LastRunFile
 from exchange.rpc.access.access_log import RequestOrigin
 from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.access.principal import Principal
@@ -256,8 +256,10 @@ class MarketHost:
         # Once: what somebody spoiled in the files since would end the node, and is only an alarm.
         self._credentials = self._credentials or NodeCredentials(self.config)
         access_log, owner = self._credentials.access_log, f"node {self.config.node_name}"
+        box = self._credentials.secret_box
+        carried = CarriedEvents(self._data.path / "access.carried", access_log, box)
         for marker in (
-            GapMarker(self._data.path / "access.unread", access_log, owner),
+            GapMarker(self._data.path / "access.unread", access_log, owner, carried),
             LastRunFile(self._data.path / "access.last", access_log),
         ):
             await asyncio.to_thread(marker.open)

@@ -11,6 +11,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
+from msgspec.structs import replace
 
 from cli.local.cluster_files import DEMO_KINDS, lay_out
 from cli.local.ports import free_port
@@ -149,6 +150,24 @@ async def test_a_restart_of_the_whole_venue_leaves_no_record(tmp_path):
     for _ in range(2):
         async with venue(tmp_path, "audit", "fix", demo=False) as v:
             assert await gaps(v.admin) == []
+
+
+@pytest.mark.parametrize("is_damaged", [False, True])
+async def test_a_node_carries_unread_events_over_a_clean_stop(tmp_path, is_damaged):
+    async with venue(tmp_path, "audit") as v:
+        assert await gaps(v.admin) == []
+        await v.host.stop()
+        await v.client("alice").submit_order("ABC", "buy", "1", "99")
+        await v.stop_node()
+        carried = tmp_path / "node/access.carried"
+        assert b"alice" not in carried.read_bytes()
+        if is_damaged:
+            carried.write_bytes(carried.read_bytes()[:5])
+        await v.start_node(replace(v.node.config, listen=v.endpoint))
+        v.host = await v.start_services("audit")
+        *_, order = await audit_records(v.admin, kinds=["accepted"])
+        assert order.principal == ("" if is_damaged else "alice")
+        assert len(await gaps(v.admin)) == is_damaged
 
 
 async def test_events_that_audit_took_with_it_leave_a_record(tmp_path):
