@@ -41,7 +41,7 @@ class ArchiveFiller:
     Args:
         peers: gives the names of the other nodes that keep the log.
         ask: sends a request to one of them; None if it does not answer.
-        alarm: is told which entries are lacking; "" = none.
+        alarm: gets the text that names the missing entries; "" = none.
     """
 
     def __init__(
@@ -125,7 +125,8 @@ class ArchiveFiller:
                 if peer not in self._peers_without:
                     problems.append(f"{peer}: {error}")
         entries = f"entries {missing.first} to {missing.last}"
-        self._alarm(_lacking(entries, f"cannot copy from {'; '.join(problems)}") * bool(problems))
+        state = f"cannot copy from {'; '.join(problems)}"
+        self._alarm(_lacking(entries, state) if problems else "")
         return False
 
     async def _download(self, peer: str, missing: MissingRange) -> bytes:
