@@ -75,9 +75,11 @@ class Machines(Site):
         lines = lines if host == "desk" else f"ssh {host} {quote(lines)}"
         return super().shell(f"PATH={self.folder}/bin:$PATH\n{lines}", check=check)
 
-    def install(self, *, with_dr=False):
+    def install(self, *, with_dr=False, encrypted=True):
         """Run the steps of the deployment page; returns their output."""
         steps = blocks("deployment.md", "### One host for the services")[0].splitlines()
+        if not encrypted:
+            steps[0] = steps[0].replace("--edition 0.5", "--edition 0.4 --layout three-copies")
         if with_dr:
             steps[0] = steps[0].replace("a,b,c", "a,b,c,d")
             steps.insert(1, "ssh d sudo sh < prod/install/d.sh")

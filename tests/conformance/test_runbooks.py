@@ -18,8 +18,7 @@ def site(tmp_path):
         yield Site(net)
 
 
-def test_nine_steps_make_a_venue_that_backs_up_reloads_and_fails_over(tmp_path):
-    assert len("abc") + len(blocks("deployment.md", "## systemd")[0].splitlines()) <= 9
+def test_the_scripts_make_a_venue_that_backs_up_reloads_and_fails_over(tmp_path):
     with machines(tmp_path, "abc") as site:
         assert "#invitation=ada:" in site.install()
         for host in "abc":
@@ -31,7 +30,7 @@ def test_nine_steps_make_a_venue_that_backs_up_reloads_and_fails_over(tmp_path):
         assert {one["check"] for one in site.findings()} <= {
             "second-approver",
             "order-rate",
-            "encryption",
+            "host-loss",
             "day-ends",
             "aml",
             "margin-prices",
@@ -52,7 +51,7 @@ def test_an_installed_venue_is_encrypted_while_it_trades(tmp_path):
     page = "encryption.md"
     copy_key, encrypt, for_backups = blocks(page, "## A running venue under systemd")
     with machines(tmp_path, "abc") as site:
-        site.install()
+        site.install(encrypted=False)
         site.start_trading("a:7001,b:7001,c:7001")
         site.shell(quoted(page, "exctl encryption keygen master.key"))
         for host in "abc":

@@ -210,7 +210,7 @@ def restore(app: App, /, place: str, **given: Any) -> None:
     from exchange.node.backup.location import reading
     from exchange.node.backup.venue_layout import VenueBackup
 
-    shard, key = app.take_shard(), given["encryption_key"]
+    shard = app.take_shard()
     if sum(bool(given[name]) for name in ("data", "config", "services")) != 1:
         raise click.UsageError("give one of --data, --config and --services")
     if given["to_time"] is not None and given["to_seq"]:
@@ -227,6 +227,7 @@ def restore(app: App, /, place: str, **given: Any) -> None:
         if given["if_empty"] and _has_data(given):
             warn("the target has data already; nothing was restored")
             return
+        key = given["encryption_key"] or _configured_key(given)
         with reading(place, given["s3_endpoint"]) as source:
             checked = VenueBackup(source, key)
             cut = checked.cut(time_ns=given["to_time"], seq=given["to_seq"])
@@ -235,6 +236,18 @@ def restore(app: App, /, place: str, **given: Any) -> None:
                 _carry_out(app, job, shard, given)
             except (PortTaken, InvariantViolation) as error:
                 raise BackupError(f"nothing was restored: {error}") from error
+
+
+def _configured_key(given: dict[str, Any]) -> str:
+    """The master key of the node or services that are being restored; "" if they have none."""
+    from cli.local.host_files import MASTER_KEY
+    from exchange.config.node_config import load_config
+
+    if given["config"]:
+        return load_config(given["config"]).encryption.key
+    if given["services"] and (key := Path(given["services"]).with_name(MASTER_KEY)).exists():
+        return str(key)
+    return ""
 
 
 def _target(given: dict[str, Any]) -> Path:
