@@ -23,7 +23,8 @@ def test_the_scripts_make_a_venue_that_backs_up_reloads_and_fails_over(tmp_path)
         assert "#invitation=ada:" in site.install()
         for host in "abc":
             site.shell(f"ssh {host} sudo sh < prod/install/{host}.sh")
-            keys = [one.stat() for one in (tmp_path / host).glob("var/lib/lockstep/*/*.key")]
+            paths = (tmp_path / host).glob("[ev]*/**/lockstep/**/*.key")
+            keys = [path.stat() for path in paths if not path.is_symlink()]
             assert {(one.st_uid > 0, one.st_mode & 0o777) for one in keys} == {(True, 0o600)}
         site.start_trading("a:7001,b:7001,c:7001")
         site.shell("systemctl start lockstep-backup", "c")

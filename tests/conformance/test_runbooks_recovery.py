@@ -69,7 +69,8 @@ def test_a_lost_site_costs_only_the_listed_orders_and_fails_back(site):
     site.shell(on_host.replace("restore BACKUP", f"restore {backup}"), "d")
     site.shell("\n".join(settle_and_resume))
     site.trades()
-    site.shell("systemctl start lockstep-backup", "d")
+    # It is incomplete until the lost host's leases have run out.
+    poll(lambda: not site.shell("systemctl start lockstep-backup", "d", check=False).returncode)
 
     for host in "abc":
         site.boot(host)
