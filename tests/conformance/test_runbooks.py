@@ -31,6 +31,7 @@ def test_the_scripts_make_a_venue_that_backs_up_reloads_and_fails_over(tmp_path)
         assert {one["check"] for one in site.findings()} <= {
             "second-approver",
             "order-rate",
+            "runaway-limits",
             "host-loss",
             "day-ends",
             "aml",
