@@ -15,6 +15,8 @@ from exchange.config.node_config import SECRETS_KEY_FILE
 CURRENT_RELEASE = "/opt/lockstep"
 DATA_KEYS = frozenset({MASTER_KEY, PERSONAL_KEY, SECRETS_KEY_FILE})
 """Stored data needs these, so they are never replaced."""
+REVOCATIONS = "crl.pem"
+"""Nodes and services read it again when it changes."""
 
 
 @dataclass
@@ -22,6 +24,7 @@ class HostSurvey:
     """What a host has, as `survey_host` of scripts/host.sh reports it.
 
     Attributes:
+        machine: its own host name.
         release: the folder that /opt/lockstep links to, or that path itself.
         version: of that release; "" if there is none.
         files: the SHA-256 of each file of its parts that exists, by path.
@@ -35,6 +38,7 @@ class HostSurvey:
         has_backup: an installer has made one there.
     """
 
+    machine: str = ""
     release: str = CURRENT_RELEASE
     version: str = ""
     files: dict[str, str] = field(default_factory=dict)
@@ -55,6 +59,8 @@ class HostSurvey:
         survey = cls()
         for line in output.splitlines():
             match line.split(" ", 2):
+                case ["machine", name]:
+                    survey.machine = name
                 case ["release", folder]:
                     survey.release = folder
                 case ["version", version]:
@@ -105,6 +111,11 @@ class PartPlan(NamedTuple):
     is_stopped: bool
     is_outdated: bool
 
+    @property
+    def reloads(self) -> list[HostFile]:
+        """The writes that take effect without a restart."""
+        return [] if self.is_stopped else list(filter(_is_reloaded, self.writes))
+
 
 def plan_part(part: HostPart, survey: HostSurvey, release: str) -> PartPlan:
     writes, kept, unrecorded = [], [], []
@@ -121,12 +132,18 @@ def plan_part(part: HostPart, survey: HostSurvey, release: str) -> PartPlan:
             digest = present
         else:
             writes.append(file)
-        resulting.append(f"{digest} {file.path}")
+        if not _is_reloaded(file):
+            resulting.append(f"{digest} {file.path}")
     fingerprint = hashlib.sha256("\n".join(resulting).encode()).hexdigest()
     is_stopped = part.name not in survey.active
-    is_outdated = not is_stopped and bool(writes or survey.started.get(part.name) != fingerprint)
+    has_changed = not all(map(_is_reloaded, writes)) or survey.started.get(part.name) != fingerprint
+    is_outdated = has_changed and not is_stopped
     changes = tuple(writes), tuple(kept), tuple(unrecorded)
     return PartPlan(part, *changes, release, fingerprint, is_stopped, is_outdated)
+
+
+def _is_reloaded(file: HostFile) -> bool:
+    return PurePosixPath(file.path).name == REVOCATIONS
 
 
 def _may_replace(path: str, digest: str, survey: HostSurvey) -> bool:

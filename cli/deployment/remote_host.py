@@ -21,6 +21,7 @@ from exchange.errors import OperatorFault
 WHEELS = "/var/cache/lockstep"
 SSH_OPTIONS = "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=15"
 SSH_FAILED = 255
+IGNORE_INTERRUPTS = "trap", "", "HUP", "INT", "PIPE"
 LINES_SHOWN = 25
 START_S = 1800
 """A node may replay much of its log, and the services may migrate their stores."""
@@ -52,6 +53,13 @@ def _placing_steps(plans: Sequence[PartPlan]) -> list[list[str]]:
     if releases:
         steps.append(["select_release", releases[0].release])
     return steps
+
+
+def _starting_steps(plans: Iterable[PartPlan]) -> list[list[str]]:
+    return [
+        ["start_part", plan.part.name, plan.fingerprint, plan.part.unit, *plan.part.timers]
+        for plan in plans
+    ]
 
 
 class RemoteHost:
@@ -101,11 +109,15 @@ class RemoteHost:
         finish = ["finish_move", url, part.config_path]
         return self._run([["begin_move", part.unit], *_placing_steps([services]), finish])
 
+    def write(self, files: Iterable[HostFile]) -> None:
+        self._run(map(_writing_step, files))
+
     def start(self, plans: Iterable[PartPlan]) -> None:
-        self._run(
-            ["start_part", plan.part.name, plan.fingerprint, plan.part.unit, *plan.part.timers]
-            for plan in plans
-        )
+        self._run(_starting_steps(plans))
+
+    def restart(self, plans: Sequence[PartPlan]) -> None:
+        """As `put_in_place` and `start`. The host completes both if the installer is stopped."""
+        self._run([IGNORE_INTERRUPTS, *_placing_steps(plans), *_starting_steps(plans)])
 
     def await_started(self, plans: Iterable[PartPlan]) -> None:
         """A member of etcd restarts until the others admit it."""
@@ -139,6 +151,8 @@ class RemoteHost:
         if done.returncode:
             lines = done.stderr.decode(errors="replace").splitlines()[-LINES_SHOWN:]
             if done.returncode == SSH_FAILED:
-                lines.append(f"`ssh {self.name}` must work; --host leaves out a host that is down")
+                lines.append(
+                    f"`ssh {self.name}` must work. If it is down, name the others with --host"
+                )
             raise OperatorFault(f"{self.name}: " + "\n  ".join(lines))
         return done.stdout.decode(errors="replace")

@@ -73,6 +73,7 @@ class Rollout:
         self._nodes = venue_parts.cluster_nodes(self._configs)
         venue_parts.check_data_directories(venue)
         self._deployment = read_deployment(venue)
+        venue_parts.check_public_names(venue, self._deployment)
         self._installed = read_installed(venue)
         self._database_url = venue_parts.database_of(venue, self._deployment)
         earlier = self._installed or advertised_deployment(venue)
@@ -93,6 +94,7 @@ class Rollout:
 
     def show_changes(self) -> None:
         """Report what `run` would do."""
+        venue_parts.check_services_keys(self._venue)
         for host in self._hosts:
             plans = self._plans(host)
             for path in dict.fromkeys(file.path for plan in plans for file in plan.writes):
@@ -106,7 +108,9 @@ class Rollout:
     def run(self) -> None:
         state = self._state()
         write_monitoring(self._venue, self._configs, self._deployment)
-        self._report(f"installing packages on {', '.join(host.name for host in self._hosts)}")
+        self._write_reloaded_files()
+        action = "installing" if self._options.wheel else "checking"
+        self._report(f"{action} packages on {', '.join(host.name for host in self._hosts)}")
         with ThreadPoolExecutor(len(self._hosts)) as threads:
             list(threads.map(self._prepare, self._hosts))
         self._back_up_first(state)
@@ -134,14 +138,17 @@ class Rollout:
         self._report_exceptions()
 
     def _survey(self) -> None:
-        """A host that is not to be changed may be down."""
+        """A host that is not to be changed may be down. A forced run goes on without one."""
         self._surveys = {}
         for name, host in self._all_hosts.items():
             try:
                 self._surveys[name] = host.survey()
             except OperatorFault:
-                if host in self._hosts:
+                if host not in self._hosts:
+                    continue
+                if not self._options.is_forced or self._options.only or len(self._hosts) == 1:
                     raise
+                self._hosts.remove(host)
 
     def _state(self) -> VenueState:
         voters = [node for node in self._nodes if node.kind != "dr"]
@@ -184,6 +191,14 @@ class Rollout:
                     f"{host.name} has {state}; give --wheel with the wheel of {__version__}, "
                     "which `make wheel` builds"
                 )
+
+    def _write_reloaded_files(self) -> None:
+        """A revocation waits for no other step."""
+        for host in self._hosts:
+            if files := [file for plan in self._plans(host) for file in plan.reloads]:
+                self._report(f"{host.name}: writing the revocation list")
+                host.write(files)
+                self._surveys[host.name] = host.survey()
 
     def _prepare(self, host: RemoteHost) -> None:
         host.install_software(self._options.wheel)
@@ -242,11 +257,12 @@ class Rollout:
                         f"{absent[0]} is down or has a disabled unit, so restarting {host.name} "
                         "may interrupt the venue. To do it anyway, pass --force"
                     )
-                self._watch.await_all_copies(len(self._deployment.services))
+                machine = self._surveys[host.name].machine
+                self._watch.await_all_copies(len(self._deployment.services), restarting=machine)
                 self._watch.hand_over_from([plan.part.name for plan in plans])
             self._report(f"{host.name}: restarting {_names(plans)}")
-            host.put_in_place(plans)
-            _start_together({host: plans})
+            host.restart(plans)
+            host.await_started(plans)
 
     def _await_service(self) -> None:
         if not self._options.is_forced:
@@ -267,6 +283,8 @@ class Rollout:
                 host.back_up()
 
     def _report_exceptions(self) -> None:
+        for name in sorted(self._all_hosts.keys() - self._surveys.keys()):
+            self._report(f"{name}: NOT REACHED. Run this again when it is back")
         for host in self._hosts:
             for name in sorted(self._surveys[host.name].disabled):
                 self._report(f"{host.name}: left {name} alone, because its unit is disabled")

@@ -58,6 +58,10 @@ def cluster_nodes(configs: Sequence[NodeConfig]) -> list[ClusterNode]:
         raise OperatorFault(
             "each node needs a folder, with the same [[cluster.nodes]] in node.toml"
         )
+    ids = {config.node_name: config.cluster_id for config in configs}
+    if len(set(ids.values())) > 1:
+        listed = ", ".join(f"{name} has {cluster_id!r}" for name, cluster_id in ids.items())
+        raise OperatorFault(f"each node.toml needs the same cluster_id; {listed}")
     return nodes
 
 
@@ -103,6 +107,23 @@ def check_data_directories(venue: Path) -> None:
                 f'{path}: data_dir is {data_dir!r}; set it to "data", and mount or link the '
                 f"existing data at {usual}"
             )
+
+
+def check_public_names(venue: Path, deployment: Deployment) -> None:
+    """The web service refuses a name that it does not know. Raises OperatorFault."""
+    path = venue / FOLDER / SERVICES_FILE
+    known = load(path, dict).get("web", {}).get("hosts", ()) if deployment.public_names else ()
+    for name in deployment.public_names:
+        if name not in known:
+            raise OperatorFault(f"{name} is a public name; add it to web.hosts in {path}")
+
+
+def check_services_keys(venue: Path) -> None:
+    """The part of a host's check of services.toml that needs no host. Raises OperatorFault."""
+    from exchange.services.runtime.settings import make_plan
+
+    for path in venue.glob(f"{FOLDER}/{SERVICES_FILE}"):
+        make_plan({}, load(path, dict), path.parent, str(path))
 
 
 def parts_by_host(

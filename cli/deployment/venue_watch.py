@@ -13,6 +13,7 @@ from cli.deployment.remote_host import RemoteHost
 from cli.framework.connection import ConnectionSettings
 from cli.inspection.cluster_view import ask_all
 from cli.local.cluster_files import PKI_DIR
+from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 from exchange.client import ClientError
 from exchange.config.cluster_config import ClusterNode
 from exchange.errors import OperatorFault
@@ -56,12 +57,12 @@ class VenueWatch:
         if self._database_hosts:
             self._await(lambda: self._database_lacks(needs_all=needs_all))
 
-    def await_all_copies(self, service_copies: int) -> None:
-        """Until any one host may be restarted."""
+    def await_all_copies(self, service_copies: int, *, restarting: str = "") -> None:
+        """Until any one host may be restarted, or the machine of this name, which may need it."""
         self._await(lambda: asyncio.run(self._nodes_lack()))
         self.await_database(needs_all=True)
         if service_copies:
-            self._await(lambda: asyncio.run(self._services_lack(service_copies)))
+            self._await(lambda: asyncio.run(self._services_lack(service_copies, restarting)))
 
     def hand_over_from(self, names: Sequence[str]) -> None:
         """Transfer the lead, if one of these nodes has it."""
@@ -107,20 +108,13 @@ class VenueWatch:
             reasons.append(f"{len(current)} of {DATABASE_HOSTS} database servers are current")
         return reasons
 
-    async def _services_lack(self, copies: int) -> list[str]:
+    async def _services_lack(self, copies: int, restarting: str) -> list[str]:
         try:
             async with self._connection.client(routed=False) as client:
                 rows = [row for row in await client.services() if row.state != "lost"]
         except ClientError as error:
             return [error.message]
-        reasons = [] if rows else ["no service runs"]
-        for name in sorted({row.name for row in rows}):
-            own = [row for row in rows if row.name == name]
-            ready = [row for row in own if row.state in {"running", "standby"}]
-            alarms = [alarm for row in own if row.state == "failed" for alarm in row.alarms]
-            if len(ready) < copies or all(row.state == "standby" for row in ready):
-                reasons.append(": ".join([f"service {name} is not ready", *alarms[:1]]))
-        return reasons
+        return unready_services(rows, copies, restarting)
 
     async def _hand_over(self, names: Sequence[str]) -> list[str]:
         register = (await ask_all(self._connection)).register
@@ -133,6 +127,22 @@ class VenueWatch:
             except ClientError as error:
                 return [error.message]
         return []
+
+
+def unready_services(rows: Sequence[ServiceStatus], copies: int, restarting: str) -> list[str]:
+    """The services that lack a copy. Those on the machine `restarting` need not work."""
+    machines = {row.host for row in rows if row.host}
+    is_excused = restarting in machines and len(machines) >= copies  # clones may share a name
+    reasons = [] if rows else ["no service runs"]
+    for name in sorted({row.name for row in rows}):
+        own = [row for row in rows if row.name == name]
+        needed = [row for row in own if not (is_excused and row.host == restarting)]
+        ready = [row for row in needed if row.state in {"running", "standby"}]
+        alarms = [alarm for row in needed if row.state == "failed" for alarm in row.alarms]
+        is_served = is_excused or any(row.state == "running" for row in ready)
+        if len(ready) < (copies - 1 if is_excused else copies) or not is_served:
+            reasons.append(": ".join([f"service {name} is not ready", *alarms[:1]]))
+    return reasons
 
 
 def _is_current(member: Mapping[str, Any], timeline: int | None) -> bool:

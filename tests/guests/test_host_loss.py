@@ -99,6 +99,28 @@ def test_a_bad_setting_restarts_nothing(venue):
     assert venue.site.shell(ask, "b").stdout == before
 
 
+def test_a_setting_that_breaks_a_host_stops_there_and_can_be_undone(venue):
+    settings = venue.folder / "prod/services/services.toml"
+    good = settings.read_text()
+    settings.write_text(good.replace("0.0.0.0:9878", "0.0.0.0:5432"))
+    failed = venue.site.shell("exchange install prod --wait 20s", check=False)
+    settings.write_text(good)
+
+    assert failed.returncode
+    assert failed.stdout.count("restarting") == 1
+    assert venue.site.shell("exchange install prod --wait 2m").stdout.count("restarting") == 1
+
+
+def test_a_revocation_restarts_nothing(venue):
+    as_leaver = "exctl --timeout 5 --cert prod/pki/leaver.pem --key prod/pki/leaver.key user list"
+    venue.site.shell(f"exctl pki issue prod/pki operator leaver; {as_leaver}")
+    output = venue.site.shell("exctl pki revoke prod/pki leaver; exchange install prod").stdout
+
+    assert "restarting" not in output
+    poll(lambda: venue.site.shell(as_leaver, check=False).returncode)
+    assert not venue.site.shell("exchange install prod --dry-run").stdout
+
+
 @pytest.mark.parametrize("host", GUESTS)
 def test_a_host_is_destroyed_and_rebuilt(busy, host):
     roles = [] if busy.site.primary() != NODES[host] else ["the primary node"]

@@ -25,9 +25,7 @@ from exchange.errors import OperatorFault
 @click.option("--dry-run", is_flag=True, help="Change no host; show what would be written there.")
 @click.option("--no-start", is_flag=True, help="Start no node or service, as before a restore.")
 @click.option("--move-stores", is_flag=True, help="Move the services from SQLite to the database.")
-@click.option(
-    "--force", is_flag=True, help="For a repair: wait for no copies, and back nothing up."
-)
+@click.option("--force", is_flag=True, help="For a repair: wait for no host, and back nothing up.")
 @click.option("--empty-services", is_flag=True, help="Start services whose data no host has.")
 @click.option("--ignore-edits", is_flag=True, help="Rebuild a host without the others' edits.")
 @click.option(
@@ -84,7 +82,11 @@ def install_command(
         if dry_run:
             rollout.show_changes()
             return
-        rollout.run()
+        try:
+            rollout.run()
+        except KeyboardInterrupt:
+            click.echo("\ninterrupted; run the same command again to finish", err=True)
+            raise
     click.echo("installed; run it again to start" if no_start else "done; see `exctl doctor`")
 
 

@@ -18,6 +18,7 @@ is_sqlite() { [ "$(head -c 6 "$1" 2>/dev/null)" = SQLite ]; }
 # Prints what the host has, one fact a line.
 survey_host() {
   [ -d /run/systemd/system ] || fail "it does not run systemd"
+  echo "machine $(uname -n)"
   if [ -L $current ]; then echo "release $(readlink $current)"; fi
   if [ -x $current/bin/exchange ]; then
     echo "version $($current/bin/python -c 'import exchange; print(exchange.__version__)')"

@@ -10,6 +10,8 @@ from cli.deployment.deployment_file import Deployment
 from cli.deployment.host_parts import HostFile, HostPart
 from cli.deployment.host_plan import HostSurvey, plan_part
 from cli.deployment.install_checks import VenueState
+from cli.deployment.venue_watch import unready_services
+from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 
 DEPLOYMENT = Deployment(services=("b", "c"), database=("a", "b", "c"))
 ON_SQLITE = Deployment(services=("c",))
@@ -55,6 +57,28 @@ def test_a_unit_is_restarted_after_a_run_that_only_wrote_its_files():
     assert plan.is_outdated
     assert not plan.writes
     assert plan.unrecorded == plan.part.files
+
+
+def test_a_revocation_restarts_nothing():
+    part = HostPart("n1", "unit", "lockstep", (HostFile("/x/crl.pem", b"old"),), config="node.toml")
+    survey = HostSurvey(active={"n1"}, files={"/x/crl.pem": part.files[0].digest})
+    survey.started["n1"] = plan_part(part, survey, "/opt/release").fingerprint
+    revoked = HostPart(
+        "n1", "unit", "lockstep", (HostFile("/x/crl.pem", b"new"),), config="node.toml"
+    )
+    plan = plan_part(revoked, survey, "/opt/release")
+
+    assert plan.reloads == list(revoked.files)
+    assert not plan.is_outdated
+
+
+def test_only_the_host_whose_service_has_failed_may_restart():
+    rows = [ServiceStatus(name="fix", host="b", state="failed")]
+    rows.append(ServiceStatus(name="fix", host="c", state="running"))
+
+    assert not unready_services(rows, 2, "b")
+    for machine in "a", "c", "":
+        assert unready_services(rows, 2, machine) == ["service fix is not ready"]
 
 
 def state_of(conditions, **changes):
