@@ -6,11 +6,15 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
 
+import msgspec
+
 from exchange.errors import OperatorFault
 from exchange.files.text import read_secret
+from exchange.services.runtime.outbound.mail import Address
 
 PASSWORD_FILE = "smtp.password"  # noqa: S105 - a file name
-_SCHEMES = {"smtp": ("starttls", 587), "smtps": ("tls", 465)}
+_TLS_PORT = 465
+_SCHEMES = {"smtp": ("starttls", 587), "smtps": ("tls", _TLS_PORT)}
 
 
 class MailServer(NamedTuple):
@@ -33,7 +37,9 @@ class MailServer(NamedTuple):
             raise OperatorFault(f"--smtp {url!r} must be smtp://[USER@]HOST[:PORT], or smtps://")
         if bool(parts.username) != bool(password_file):
             raise OperatorFault("--smtp-password and a user in --smtp go together")
-        security, usual_port = _SCHEMES[parts.scheme]
+        _check_sender(sender)
+        is_implicit_tls = "://" not in url and port == _TLS_PORT
+        security, usual_port = _SCHEMES["smtps" if is_implicit_tls else parts.scheme]
         settings: dict[str, object] = {
             "host": parts.hostname,
             "port": port or usual_port,
@@ -44,3 +50,13 @@ class MailServer(NamedTuple):
             settings |= {"user": unquote(parts.username), "password_file": PASSWORD_FILE}
             return cls(settings, read_secret(password_file))
         return cls(settings, "")
+
+
+def _check_sender(sender: str) -> None:
+    try:
+        msgspec.convert(sender, Address)
+    except msgspec.ValidationError:
+        raise OperatorFault(
+            f"the sender {sender!r} is not a plain mail address; "
+            "give one such as --mail-from support@example.com"
+        ) from None

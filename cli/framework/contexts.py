@@ -89,8 +89,14 @@ def context_settings(name: str | None) -> dict[str, Any]:
 
 def refuse_taken(name: str) -> None:
     """Raise UsageError if a context has this name."""
-    if name in read_contexts().contexts:
-        raise click.UsageError(f"{config_path()} already has a context {name!r}; use another name")
+    file = read_contexts()
+    if name in file.contexts:
+        heading = tomli_w.dumps({"contexts": {name: {}}}).strip()
+        also = " and the line `current`" if name == file.current else ""
+        raise click.UsageError(
+            f"{config_path()} already has a context {name!r}; use another name, "
+            f"or delete the table {heading}{also} from that file"
+        )
 
 
 def save(name: str, new: Context | None = None, *, use: bool) -> None:

@@ -22,6 +22,10 @@ if TYPE_CHECKING:
 SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
 """Short enough for the node name NAME-arbiter."""
 METRICS_OFFSET = 500
+_EDITION_HINT = (
+    "by default, --edition 0.5 would add a third data node in place of the arbiter, encryption, "
+    "monitoring/, venue.toml and, with --public-name, Caddy"
+)
 _GOES_WITH = {
     "database": ("services",),
     "acme_server": ("services", "public"),
@@ -171,7 +175,6 @@ def init_command(
     venue_edition = edition_of(venue) if venue else edition
     # The chart writes its own node.toml.
     is_production = not release and _is_production(venue_edition)
-    limits = {} if release else retention_tables(nodes, venue_edition, s3)
     setup = _service_options(services, public, s3, options, is_production, is_shard=bool(venue))
     _check_public_names(public, nodes, aliases, setup.hosts)
     if is_production and not options["accept_host_loss"]:
@@ -185,6 +188,7 @@ def init_command(
             write_values(new, release, edition, public, s3, layout=chosen)
         else:
             setup.write(new, nodes, deployment, f"lockstep-{root.name}" if venue else "lockstep")
+            _check_ports(new, venue, setup.hosts, is_production)
 
     write_cluster(
         root,
@@ -193,7 +197,7 @@ def init_command(
         metrics_port=metrics_port or (_usual_metrics_port(port) if is_production else None),
         edition=edition,
         aliases=aliases,
-        retention=limits,
+        retention={} if release else retention_tables(nodes, venue_edition, s3),
         complete=complete,
         on_single_copy=chosen.on_single_copy,
         encrypts=is_production and (not venue or (venue / MASTER_KEY).exists()),
@@ -254,6 +258,19 @@ def _check_host_loss(nodes: list[ClusterNode], services: tuple[str, ...]) -> Non
             "\n  ".join(["this venue would not survive the loss of one host:", *problems])
             + "\nTo accept that, pass --accept-host-loss."
         )
+
+
+def _check_ports(
+    new: Path, venue: Path | None, services: tuple[str, ...], is_production: bool
+) -> None:
+    """Only warns of a layout that release 0.4.0 wrote, since a script may edit the ports next."""
+    from cli.deployment.port_clashes import port_clashes
+
+    clashes = port_clashes(new, venue if is_production else None)
+    if clashes and (is_production or len(services) > 1):
+        raise click.UsageError("\n  ".join(["two listeners cannot share a port:", *clashes]))
+    for clash in clashes:
+        click.echo(f"warning: {clash}", err=True)
 
 
 def _show_context(context: str, nodes: list[ClusterNode], shard: str, *, is_first: bool) -> None:
@@ -360,6 +377,7 @@ def _show_next_steps(
     from cli.deployment.deployment_file import DEPLOYMENT_FILE
     from cli.deployment.helm_values import VALUES_FILE
     from cli.deployment.installers import INSTALL_DIR
+    from cli.deployment.log_limits import edition_of
 
     if release:
         verb, last = ("upgrade", "--reuse-values") if is_shard else ("install", "--set image=IMAGE")
@@ -369,6 +387,8 @@ def _show_next_steps(
     for script in scripts:
         click.echo(f"ssh {script.stem} sudo sh < {script}")
     has_services = (directory / DEPLOYMENT_FILE).exists()
+    if has_services and not _is_production(edition_of(directory)):
+        click.echo(_EDITION_HINT, err=True)
     if has_services and not scripts:
         click.echo(f"exchange install {directory} --wheel dist/lockstep_exchange-*.whl")
     for node in () if release or has_services else nodes:

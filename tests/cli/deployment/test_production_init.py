@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 import tomllib
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from sqlalchemy import make_url
 
 from cli.deployment import venue_parts
 from cli.deployment.deployment_file import read_deployment
+from cli.deployment.mail_server import MailServer
 from cli.exchange import main
 from cli.security import pki
 
@@ -93,7 +95,14 @@ def test_an_existing_cluster_and_a_load_balancer_replace_patroni_and_caddy():
         (f"{WHOLE} --acme-server http://acme.test", "starts with https://"),
         (f"{WHOLE} --smtp smtp://me:hunter2@mail.test", "takes no password"),
         (f"{WHOLE} --smtp smtp://me@mail.test", "go together"),
-        (f"{WHOLE} --smtp mail.test --mail-from nobody", "sender"),
+        (f"{WHOLE} --smtp mail.test --mail-from nobody", "'nobody' is not a plain mail address"),
+        (f"{WHOLE} --metrics-port 9200", "the metrics of n2 and the services' metrics would both"),
+        (f"{WHOLE} --metrics-port 8008", "a.test:8008: choose another --metrics-port"),
+        (f"{WHOLE} --port 7401", "algos service would both use c.test:7401: choose another --port"),
+        (f"{WHOLE} --port 5332", "the replication of n1 and PostgreSQL"),
+        (f"{WHOLE} --port 143", "the gateway link of n2 and Caddy's HTTPS"),
+        ("--edition 0.5 --hosts a,a:7301,b --accept-host-loss", "n2 and the gateway link of n1"),
+        ("--hosts a,b,c --services b,c --port 8443", "the API of n2 and the web service"),
         (f"{THREE} --smtp mail.test", "--smtp goes with --services"),
     ],
 )
@@ -116,6 +125,39 @@ def test_one_host_can_be_accepted_and_older_editions_get_nothing_new():
     }
     assert not {"monitoring", "venue.toml", "master.key"} & {x.name for x in Path("old").iterdir()}
     assert Path("old/install/b.sh").exists()
+
+
+def test_an_older_edition_is_warned_of_a_clash_and_of_what_it_lacks():
+    result = exchange("init old --hosts a,b,c --services b --metrics-port 9200")
+
+    assert result.exit_code == 0
+    assert "would both use b:9200" in result.stderr
+    assert "--edition 0.5 would add" in result.stderr
+    assert not exchange(f"init prod {WHOLE}").stderr
+
+
+def test_a_shard_on_the_hosts_of_its_venue_needs_other_ports():
+    exchange(f"init prod {WHOLE}")
+    shard = "init s2 --hosts a.test,b.test,c.test --shard-of prod"
+
+    assert "the API of s2-n1 and the API of n1" in exchange(shard).output
+    assert exchange(f"{shard} --port 7011").exit_code == 0
+
+
+@pytest.mark.parametrize(
+    ("url", "security"), [("m:465", "tls"), ("m:587", "starttls"), ("smtp://m:465", "starttls")]
+)
+def test_port_465_means_tls_unless_a_scheme_is_given(url, security):
+    assert MailServer.parse(url, "a@b.test", None).settings["security"] == security
+
+
+def test_the_name_of_a_deleted_venue_is_free_after_the_edit_that_the_refusal_names():
+    exchange(f"init prod {THREE}")
+    shutil.rmtree(PROD)
+
+    assert "[contexts.prod] and the line `current`" in exchange(f"init prod {THREE}").output
+    Path("exctl.toml").write_text("")
+    assert exchange(f"init prod {THREE}").exit_code == 0
 
 
 def test_a_further_host_gets_into_the_certificate_and_the_old_one_can_be_revoked():

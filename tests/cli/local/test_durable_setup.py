@@ -68,7 +68,7 @@ def unflushed(tmp_path, monkeypatch):
 def test_init_flushes_a_venue_and_its_shard(unflushed, place, more):
     exchange(f"init deep/er/prod --edition 0.5 {place} {more} --s3 s3://b")
     assert unflushed() == []
-    exchange(f"init s2 {place} --shard-of deep/er/prod")
+    exchange(f"init s2 {place.replace('a,b,c,d', 'e,f,g,h')} --shard-of deep/er/prod")
     assert unflushed() == []
 
 
