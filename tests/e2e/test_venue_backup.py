@@ -163,6 +163,7 @@ async def test_a_backup_through_the_api_has_the_stores_that_are_elsewhere(tmp_pa
         await eventually(lambda: _running(rig, {"audit", "history", "backup", "algos"}))
         told = await in_thread(*access, "venue", "backup", other, code=6)
         assert "lacks the state of algos" in told
+        assert "systemctl start lockstep-backup" in told
         (here := tmp_path / "services.toml").write_text('data_dir = "without-backup"\n')
         made = await in_thread(*access, "venue", "backup", tmp_path, "--dated", "--services", here)
         assert made["services"] == ["s1/algos", "s1/audit", "s1/history"]

@@ -29,6 +29,10 @@ if TYPE_CHECKING:
     from exchange.node.backup.venue_layout import VenueBackup
 
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+_ON_A_SERVICE_HOST = (
+    "back up on a host of the services: under systemd, run `sudo systemctl start lockstep-backup` "
+    "there; otherwise add --services with its services.toml"
+)
 
 venue = noun("venue", "Backup and recovery of the whole venue: all shards, services and keys.")
 venue.add_command(promote)
@@ -102,6 +106,8 @@ def backup(
             made = RemoteBackup(app, writer, services).back_up()
     _describe(app, written, made)
     if missing := made.manifest.missing:
+        if not (data or services):
+            warn(_ON_A_SERVICE_HOST)
         with file_errors():
             for name in remove_superseded(written, s3_endpoint, missing) if keep_days else ():
                 warn(f"deleted the incomplete backup {name}, which this one replaces")
