@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from cli.doctor.venue_layout import Cluster, Copy, Layout, Store
-from exchange.model.venue.findings import Finding
+from exchange.model.venue.findings import Finding, some_of
 
 CHECK = "host-loss"
 _SPREAD = "give each node a host of its own"
@@ -58,9 +58,21 @@ def host_loss(layout: Layout) -> Iterator[Finding]:
         ]
         if effects:
             problem = f"the loss of {host} or its disk would {'. It would '.join(effects)}"
-            fix = "; ".join(dict.fromkeys(damage.fixes))
+            fix = _fix(damage, layout.down_hosts - {host})
             only_keeps_backups = host not in layout.process_hosts and fix == _BACKUPS
             yield Finding(CHECK, problem, fix, serious=not only_keeps_backups)
+
+
+def _fix(damage: Damage, down_hosts: set[str]) -> str:
+    """While a host is down, the venue may well have all the hosts that it needs."""
+    fixes = damage.fixes
+    if down_hosts:
+        bring_back = (
+            f"first bring back what is down on {some_of(down_hosts)}, or rebuild a destroyed host "
+            "with `exchange install`: see 'A lost host' in docs/venue/deployment.md"
+        )
+        fixes = [bring_back if fix in {_SPREAD, _SECOND_HOST, _STANDBYS} else fix for fix in fixes]
+    return "; ".join(dict.fromkeys(fixes))
 
 
 def damage_of(layout: Layout, host: str) -> Damage:

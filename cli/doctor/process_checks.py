@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import re
 import time
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
@@ -17,12 +19,20 @@ from exchange.files.disk_forecast import WARNING_DAYS
 from exchange.model.venue.editions import DEFAULTS
 from exchange.model.venue.findings import Finding, some_of
 from exchange.services.runtime.definition import load_service, service_names
+from exchange.services.runtime.ipc.directory_lock import lease_holder
+from exchange.services.runtime.state.store_errors import outage_cause
 
 SCRUB_DAYS = 7
 BACKUP_S = 26 * 3600
 ALARMS = "do what the alarm says; the log of that process has more"
 """A released name. Findings now take their fix from the table of alarms."""
 NODE_UNIT = "lockstep-node@"
+_START_HOLD = "ASSET:start"
+_CHECK_DATABASE = (
+    "check that PostgreSQL runs and admits the services, which then recover by themselves. After "
+    "`exchange install`, run on the database hosts `systemctl status lockstep-postgresql` and "
+    "`patronictl -c /var/lib/lockstep/postgresql/patroni.yml list`"
+)
 
 
 class ProcessReports(NamedTuple):
@@ -48,6 +58,18 @@ class ProcessReports(NamedTuple):
 
 def _named(shard: str, node: NodeStatus) -> str:
     return f"{shard}/{node.name}".removeprefix("/")
+
+
+def host_of(service: ServiceStatus) -> str:
+    """The host of a service. Release 0.4.0 has it only in the instance's name."""
+    return service.host or lease_holder(service.instance).rpartition("-")[0]
+
+
+def database_outage(service: ServiceStatus) -> str:
+    """Why a failed service cannot use its PostgreSQL; "" if that is not what has stopped it."""
+    if service.state != "failed" or all(x.kind != "postgresql" for x in service.data_places):
+        return ""
+    return next(filter(None, map(outage_cause, service.alarms)), "")
 
 
 def authentication(venue: ProcessReports) -> Iterator[Finding]:
@@ -86,6 +108,11 @@ def _naming_unit(finding: Finding, node: str) -> Finding:
     return finding._replace(fix=finding.fix.replace(NODE_UNIT + "NAME", NODE_UNIT + node))
 
 
+def _naming_asset(finding: Finding) -> Finding:
+    target = re.search(r"funding release (\S+:start)", finding.problem)
+    return finding._replace(fix=finding.fix.replace(_START_HOLD, target[1])) if target else finding
+
+
 def health(venue: ProcessReports) -> Iterator[Finding]:
     """Every node runs, without alarms."""
     for shard, view in venue.shards.items():
@@ -100,15 +127,50 @@ def health(venue: ProcessReports) -> Iterator[Finding]:
                 yield _naming_unit(finding, node.name)
 
 
+def databases(venue: ProcessReports) -> Iterator[Finding]:
+    """The services can use PostgreSQL. One finding per database."""
+    failed = defaultdict[str, list[ServiceStatus]](list)
+    for row in filter(database_outage, venue.services):
+        failed[row.data_places[0].address].append(row)
+    for address, rows in failed.items():
+        names, hosts = {row.name for row in rows}, set(map(host_of, rows))
+        problem = (
+            f"the database {address} is down or unusable ({database_outage(rows[0])}), so these "
+            f"services have failed on {some_of(hosts)}: {some_of(names)}"
+        )
+        yield Finding("health", problem, _CHECK_DATABASE, serious=True)
+
+
+def lost_services(venue: ProcessReports) -> Iterator[Finding]:
+    """Services send heartbeats. One finding per host, serious if one has no other copy."""
+    lost, critical = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
+    for listed in venue.registries.values():
+        for row in (row for row in listed.services if row.state == "lost"):
+            lost[host_of(row)].add(row.name)
+            if any(alarm.severity == CRITICAL for alarm in alarms_of_service(row, listed.services)):
+                critical[host_of(row)].add(row.name)
+    fix = declared(REGISTRY, "lost").first_action
+    for host, names in sorted(lost.items()):
+        problem = f"these services on host {host} are lost (no heartbeat): {some_of(names)}"
+        if critical[host]:
+            problem += f"; no other copy runs of {some_of(critical[host])}"
+        yield Finding("health", problem, fix, serious=bool(critical[host]))
+
+
 def services(venue: ProcessReports) -> Iterator[Finding]:
     """The services of each shard run, without alarms. Only those that run report settings."""
+    yield from databases(venue)
+    yield from lost_services(venue)
     for number, (shard, listed) in enumerate(venue.registries.items()):
         where = f" on {shard}" if shard else ""
         rows = [*listed.services, *listed.absent]
         for row in rows:
             state = f" is {row.state};" if row.state in STOPPED_STATES else ":"
             for alarm in alarms_of_service(row, rows):
-                yield _alarm_finding(alarm, f"service {row.name}{where}{state} {alarm.text}")
+                if row.state == "lost" or (database_outage(row) and outage_cause(alarm.text)):
+                    continue
+                problem = f"service {row.name}{where}{state} {alarm.text}"
+                yield _naming_asset(_alarm_finding(alarm, problem))
         local = {name for name in service_names() if not (number and load_service(name).spans)}
         missing = local - {row.name for row in rows}
         if stopped := missing & {*listed.consumers}:  # a node lists them as absent only later

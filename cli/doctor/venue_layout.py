@@ -8,14 +8,13 @@ from collections import defaultdict
 from contextlib import suppress
 from typing import NamedTuple
 
-from cli.doctor.process_checks import BACKUP_S, ProcessReports
+from cli.doctor.process_checks import BACKUP_S, ProcessReports, database_outage, host_of
 from exchange.api.v1.cluster_service_pb2 import ON_SINGLE_COPY_PAUSE
-from exchange.api.v1.runtime_service_pb2 import DataPlace, ServiceStatus
+from exchange.api.v1.runtime_service_pb2 import DataPlace
 from exchange.client.cluster_view import DOWN, ClusterView
 from exchange.client.messages import NodeStatus
 from exchange.config.address import is_ip_address, is_loopback
 from exchange.config.cluster_config import VOTER_KINDS
-from exchange.services.runtime.ipc.directory_lock import lease_holder
 
 BACKUP_AGENT = "backup"
 """Nothing that customers use depends on this service."""
@@ -54,7 +53,7 @@ class Store(NamedTuple):
 
 
 class Copy(NamedTuple):
-    """One process that runs a service."""
+    """One process that runs a service. One that only waits for its database is up."""
 
     host: str
     is_up: bool
@@ -68,6 +67,13 @@ class Layout(NamedTuple):
     clusters: list[Cluster]
     services: dict[str, list[Copy]]
     backup_places: set[str]
+    lost_service_hosts: frozenset[str] = frozenset()
+
+    @property
+    def down_hosts(self) -> set[str]:
+        """Those with a voter that is down, or with lost services."""
+        voters = (node for cluster in self.clusters for node in cluster.nodes if node.votes)
+        return {node.host for node in voters if not node.is_up} | self.lost_service_hosts
 
     @property
     def process_hosts(self) -> set[str]:
@@ -92,7 +98,7 @@ class HostNames:
         nodes = (node for view in venue.shards.values() for node in view.nodes if node.host)
         reported = [(node.endpoint, node.host) for node in nodes]
         for service in venue.services:
-            reported += [(service.endpoints.get(key, ""), _host_of(service)) for key in _LISTENERS]
+            reported += [(service.endpoints.get(key, ""), host_of(service)) for key in _LISTENERS]
         self._by_address = {_address_in(endpoint): host for endpoint, host in reversed(reported)}
         self._by_address.pop("", None)
 
@@ -134,8 +140,8 @@ def layout_of(venue: ProcessReports) -> Layout:
                 for place in service.data_places
             ]
             copy = Copy(
-                _host_of(service),
-                is_up=service.state != "failed",
+                host_of(service),
+                is_up=service.state != "failed" or bool(database_outage(service)),
                 is_standby=service.state == "standby",
                 store=stores[0] if stores else None,
             )
@@ -143,7 +149,8 @@ def layout_of(venue: ProcessReports) -> Layout:
     home = next(iter(venue.shards.values())).foremost
     backups = home.backup_places.items() if home else ()
     recent = {place for place, began in backups if time.time() - began.seconds <= BACKUP_S}
-    return Layout(clusters, dict(services), set(map(names.of_server, recent)))
+    lost_hosts = frozenset(host_of(row) for row in venue.services if row.state == "lost")
+    return Layout(clusters, dict(services), set(map(names.of_server, recent)), lost_hosts)
 
 
 def _cluster(shard: str, view: ClusterView, names: HostNames) -> Cluster:
@@ -175,11 +182,6 @@ def _store(place: DataPlace, server: DataPlace, names: HostNames) -> Store:
         synchronous_standbys=frozenset(map(names.of_server, server.synchronous_standbys)),
         other_standbys=frozenset(map(names.of_server, server.other_standbys)),
     )
-
-
-def _host_of(service: ServiceStatus) -> str:
-    """Release 0.4.0 has it only in the instance's name."""
-    return service.host or lease_holder(service.instance).rpartition("-")[0]
 
 
 def _address_in(endpoint: str) -> str:

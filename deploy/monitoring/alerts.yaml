@@ -40,7 +40,7 @@ groups:
         annotations:
           summary: "A node or service process does not answer"
           first_action: |-
-            Under systemd, read `journalctl -u lockstep-node@NAME` on its host, then run `systemctl restart lockstep-node@NAME`; the services' unit is `lockstep-services`. Otherwise read its log, and run `exchange up`.
+            Under systemd, read its journal on its host, then `systemctl restart` that unit: `journalctl -u lockstep-node@NAME` for a node, `-u lockstep-services` for services, `-u lockstep-postgresql` for Patroni (port 8008). Otherwise read its log, and run `exchange up`. Rebuild a destroyed host with `exchange install`: see 'A lost host' in docs/venue/deployment.md.
           runbook: docs/venue/monitoring.md#lockstepprocessdown
       - alert: LockstepTargetMissing
         expr: |-
@@ -212,7 +212,7 @@ groups:
         annotations:
           summary: "PostgreSQL has no primary"
           first_action: |-
-            Run `patronictl list` on a database host, and check that a majority of etcd's members run.
+            On the database hosts, run `systemctl status lockstep-postgresql` and `patronictl -c /var/lib/lockstep/postgresql/patroni.yml list`, and check that a majority of etcd's members run.
           runbook: docs/venue/monitoring.md#lockstepdatabasenoprimary
       - alert: LockstepEtcdUnreachable
         expr: |-

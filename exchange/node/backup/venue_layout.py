@@ -124,6 +124,11 @@ class VenueBackup:
         if (self.path / layout.MANIFEST).is_file() and not (self.path / MANIFEST).exists():
             raise BackupError(f"{self.path} is the backup of one cluster; use `exctl backup`")
         if not (self.path / MANIFEST).is_file():
+            if dated := sorted(self.path.glob(f"????????T??????Z/{MANIFEST}")):
+                raise BackupError(
+                    "this folder holds dated backups; add the name of one to its path. The newest "
+                    f"finished one is {dated[-1].parent.name}"
+                )
             raise self._damaged(MANIFEST, "it is missing: this is not a finished backup")
         try:
             envelope = msgspec.json.decode(

@@ -36,7 +36,7 @@ from exchange.services.fix.session_commits import (
     rows_of,
 )
 from exchange.services.runtime.state.commit_count import CommitCount, is_missing_table
-from exchange.services.runtime.state.store_errors import StoreUnavailable
+from exchange.services.runtime.state.store_errors import StoreUnavailable, short_cause
 
 ROWS_PER_READ = 16
 ROWS_PER_PRUNE = 200
@@ -207,7 +207,7 @@ class SessionStore:
     def _failed(self, error: BaseException, began: float) -> None:
         cause = error.orig if isinstance(error, sa.exc.DBAPIError) else error
         if isinstance(cause, self._operational_error):
-            self._report(problem := f"the fix database is unavailable: {cause}")
+            self._report(problem := f"the fix database is unavailable: {short_cause(cause)}")
             if time.monotonic() - began >= self._timeout_s:
                 self._give_up(StoreUnavailable(problem))
         elif self.commits and is_missing_table(error):

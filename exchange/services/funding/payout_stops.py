@@ -11,7 +11,7 @@ A stop's target says what it holds, and is what staff name to release it:
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import Any
 
 import msgspec
@@ -172,6 +172,12 @@ def restore_stops(records: Records) -> Iterator[pb.PayoutStop]:
 def start_target(asset: str) -> str:
     """The target of an asset's start hold. It is separate, so its release accepts no deficit."""
     return f"{asset}:start"
+
+
+def start_release_command(assets: Collection[str]) -> str:
+    """For an alarm: the command that releases the first of these assets' start holds."""
+    command = f"`exctl funding release {start_target(min(assets, default='ASSET'))}`"
+    return f"{command}, and likewise for the others" if len(assets) > 1 else command
 
 
 def is_short(records: Records, asset: str) -> bool:

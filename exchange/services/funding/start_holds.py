@@ -23,7 +23,7 @@ from exchange.services.funding.config import SANDBOX
 from exchange.services.funding.pause_after_restore import PauseAfterRestore
 from exchange.services.funding.payment import APPROVED, PENDING, REVIEW, Payment
 from exchange.services.funding.payment_books import RETRY_S, PaymentBooks
-from exchange.services.funding.payout_stops import asset_in_key, start_target
+from exchange.services.funding.payout_stops import asset_in_key, start_release_command, start_target
 from exchange.services.funding.reconciliation.unconfirmed_balances import UnconfirmedBalances
 from exchange.services.funding.schema import PAYMENTS
 from exchange.suspension import SuspendWatch
@@ -178,7 +178,7 @@ class StartHolds:
         text = (
             f"payouts of {some_of(assets)} are held, since the whole venue has started, perhaps "
             "from a snapshot. Check that `exctl withdrawal list` has every payout that the "
-            "custodian has made, then run `exctl funding release ASSET:start`"
+            f"custodian has made, then run {start_release_command(assets)}"
         )
         self._ctx.alarm("start", text if assets else "")
 

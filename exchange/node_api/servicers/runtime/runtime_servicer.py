@@ -9,6 +9,8 @@ from __future__ import annotations
 import asyncio
 import hmac
 import time
+from bisect import insort
+from collections import defaultdict
 from collections.abc import Callable, Sequence
 from itertools import groupby
 from operator import itemgetter
@@ -68,6 +70,7 @@ class RuntimeServicer:
         self._core = core
         self._credentials = credentials
         self._instances: dict[str, tuple[float, list[pb.ServiceStatus]]] = {}
+        self._first_heard_at: dict[str, float] = {}
         self._recorded_until = self._heard_at = self._hearing_since = self._started_at
         self._renewed: dict[str, tuple[int, float]] = {}
         self._lease_change = asyncio.Lock()
@@ -88,6 +91,7 @@ class RuntimeServicer:
             self.gateway_heartbeats += 1
         if request.services:
             self._instances[request.instance] = time.monotonic(), list(request.services)
+            self._note_first_heartbeat(request.instance)
         response = pb.HeartbeatResponse(
             header=response_header(core),
             role=core.role,
@@ -107,6 +111,30 @@ class RuntimeServicer:
                     serials = [f"{serial:x}" for _, serial in numbers]
                     response.revoked.add(issuer=issuer, serial_numbers=serials)
         return response
+
+    def _note_first_heartbeat(self, instance: str) -> None:
+        """The time outlasts a clean stop, so that a restarted copy is not taken for a new one."""
+        self._first_heard_at[instance] = self._first_heard_at.pop(instance, time.monotonic())
+        if len(self._first_heard_at) > 2 * INSTANCES_MAX:
+            del self._first_heard_at[next(iter(self._first_heard_at))]
+
+    def _replaced(self) -> set[tuple[str, str]]:
+        """The instance and name of each lost service that has a successor, as on a rebuilt host.
+
+        That is a live copy on the same host which first reported later. It replaces one row.
+        """
+        now = time.monotonic()
+        began_at = defaultdict[tuple[str, str], list[float]](list)
+        replaced = set()
+        for instance, (heard_at, services) in reversed(self._instances.items()):  # live ones first
+            for row in services:
+                starts = began_at[row.name, row.host]
+                if now - heard_at <= LOST_S:
+                    insort(starts, self._first_heard_at.get(instance, 0.0))
+                elif row.host and starts and starts[-1] > heard_at:
+                    starts.pop()
+                    replaced.add((instance, row.name))
+        return replaced
 
     def record_lost(self) -> None:
         """Add a `gap` to the access log for the processes that vanished without deregistering.
@@ -159,14 +187,18 @@ class RuntimeServicer:
     async def ListServices(
         self, request: pb.ListServicesRequest, call: Call
     ) -> pb.ListServicesResponse:
-        """Every service heard from in the last FORGET_S."""
+        """Every service heard from in the last FORGET_S, unless a new copy has replaced it."""
         found = []
-        for heard_at, services in self._instances.values():
+        replaced = self._replaced()
+        for instance, (heard_at, services) in self._instances.items():
             silent_s = time.monotonic() - heard_at
             for service in services if silent_s < FORGET_S else ():
+                if (instance, service.name) in replaced:
+                    continue
                 if silent_s > LOST_S:
+                    origin = f" from {service.host}" if service.host else ""
                     service.state, service.healthy = "lost", False
-                    service.alarms[:] = [f"no heartbeat for {silent_s:.0f} s"]
+                    service.alarms[:] = [f"no heartbeat for {silent_s:.0f} s{origin}"]
                 found.append(service)
         found.sort(key=lambda service: (service.name, service.instance))
         response = pb.ListServicesResponse(header=response_header(self._core))

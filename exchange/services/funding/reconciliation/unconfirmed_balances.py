@@ -11,6 +11,7 @@ from exchange.model.money.payments import ledger_name
 from exchange.model.venue.findings import some_of
 from exchange.services.funding.config import Config
 from exchange.services.funding.payment import Payment
+from exchange.services.funding.payout_stops import start_release_command
 from exchange.services.funding.reconciliation.verdict import EXPLAINED, MATCHED, SHORTFALL, SURPLUS
 from exchange.services.runtime import Context
 
@@ -63,8 +64,9 @@ class UnconfirmedBalances:
         assets = {asset for asset, _ in self.former}
         if not assets:
             return ""
-        command = "release ASSET:start" if self.former.keys() & self.start_held else "reconcile"
+        held = {asset for asset, _ in self.former.keys() & self.start_held}
+        command = start_release_command(held) if held else "`exctl funding reconcile`"
         return (
             f". Automatic payouts of {some_of(assets)} wait until it is, or until "
-            f"staff accept that with `exctl funding {command}`"
+            f"staff accept that with {command}"
         )

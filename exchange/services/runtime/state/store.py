@@ -33,6 +33,7 @@ from exchange.services.runtime.state.store_errors import (
     CannotOpenStore,
     StoreUnavailable,
     StoreWentBack,
+    short_cause,
 )
 
 log = logging.getLogger("lockstep.services")
@@ -136,7 +137,8 @@ class Store:
                     f"the {self.name} store has moved to PostgreSQL; set `database`, or repeat "
                     "`exchange service move-stores` if that did not finish"
                 ) from error
-            raise CannotOpenStore(f"cannot open {self.engine.url}: {error.orig}") from error
+            url = self.engine.url.set(query={})
+            raise CannotOpenStore(f"cannot open {url}: {short_cause(error.orig)}") from error
 
     async def extend(self, additions: Sequence[Migration]) -> None:
         """Apply steps that older releases may ignore. They leave the store's version alone."""
@@ -370,7 +372,8 @@ class Store:
             _set_patience(db, timeouts * self._timeout_s)
 
     def _unavailable(self, error: sa.exc.DBAPIError) -> StoreUnavailable:
-        return StoreUnavailable(f"the {self.name} database is unavailable: {error.orig}")
+        cause = short_cause(error.orig)
+        return StoreUnavailable(f"the {self.name} database is unavailable: {cause}")
 
     def _require_certainty(self) -> None:
         """A commit that was cut off may be visible on the primary, and yet on no standby."""
