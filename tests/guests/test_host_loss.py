@@ -165,8 +165,10 @@ def test_nothing_that_was_acknowledged_is_lost_or_doubled(busy):
 
 def test_after_the_loss_of_all_hosts_only_a_restore_is_accepted(busy):
     site = busy.site
-    site.shell("systemctl start lockstep-backup", "b")
-    site.shell("ssh b 'cd /var/lib/lockstep/backups; tar -C $(ls | tail -n 1) -c .' >backup.tar")
+    take, *copy_and_verify = manual("## Backups")[0].splitlines()
+    site.shell(take)
+    newest = site.shell("ls /var/lib/lockstep/backups", "b").stdout.split()[-1]
+    site.shell("\n".join(copy_and_verify).replace("TIME", newest))
     customers = site.exctl("kyc list --status approved")["reviews"]
     for host in GUESTS:
         site.destroy(host)
@@ -179,7 +181,7 @@ def test_after_the_loss_of_all_hosts_only_a_restore_is_accepted(busy):
     site.shell(prepare)
     unpack = "mkdir /srv/backup; tar -C /srv/backup -x; chown -R lockstep /srv/backup"
     for host in GUESTS:
-        site.shell(f"ssh {host} '{unpack}' <backup.tar")
+        site.shell(f"tar -C {newest} -c . | ssh {host} '{unpack}'")
     site.shell(restore.replace("BACKUP", "/srv/backup"))
     site.shell("exctl resume --market --direct --reason restored --yes")
 
