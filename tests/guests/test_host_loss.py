@@ -102,7 +102,7 @@ def test_a_bad_setting_restarts_nothing(venue):
 def test_a_setting_that_breaks_a_host_stops_there_and_can_be_undone(venue):
     settings = venue.folder / "prod/services/services.toml"
     good = settings.read_text()
-    settings.write_text(good.replace("0.0.0.0:9878", "0.0.0.0:5432"))
+    settings.write_text(good + '[orders]\ndatabase = "postgresql://lockstep@localhost:9/typo"\n')
     failed = venue.site.shell("exchange install prod --wait 20s", check=False)
     settings.write_text(good)
 

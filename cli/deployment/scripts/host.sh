@@ -100,7 +100,7 @@ record_file() { # DIGEST PATH
 }
 
 write_file() { # MODE OWNER PATH BASE64
-  mkdir -p "$(dirname "$3")"
+  mkdir -p "$(dirname "$3")" $records
   new=$(mktemp -p $records)
   printf %s "$4" | base64 -d >"$new"
   record_file "$(sha256sum <"$new" | cut -d ' ' -f 1)" "$3"
@@ -180,6 +180,7 @@ show_failure() {
 
 # Ends as soon as the unit is active, has failed, or has restarted that often.
 await_unit() { # UNIT SECONDS RESTARTS
+  flock -u 9 # it changes nothing, and may outlast an installer that was interrupted
   deadline=$(($(date +%s) + $2))
   while [ "$(date +%s)" -lt $deadline ]; do
     case $(systemctl is-active "$1") in
