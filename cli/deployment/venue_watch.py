@@ -136,6 +136,8 @@ def unready_services(rows: Sequence[ServiceStatus], copies: int, restarting: str
     reasons = [] if rows else ["no service runs"]
     for name in sorted({row.name for row in rows}):
         own = [row for row in rows if row.name == name]
+        if is_excused and all(row.state == "failed" for row in own):
+            continue  # a restart takes nothing away, and may be the repair
         needed = [row for row in own if not (is_excused and row.host == restarting)]
         ready = [row for row in needed if row.state in {"running", "standby"}]
         alarms = [alarm for row in needed if row.state == "failed" for alarm in row.alarms]

@@ -102,7 +102,8 @@ def test_a_bad_setting_restarts_nothing(venue):
 def test_a_setting_that_breaks_a_host_stops_there_and_can_be_undone(venue):
     settings = venue.folder / "prod/services/services.toml"
     good = settings.read_text()
-    settings.write_text(good + '[orders]\ndatabase = "postgresql://lockstep@localhost:9/typo"\n')
+    typo = 'database = "postgresql://lockstep@localhost:9/typo"'
+    settings.write_text(good.replace("[fix]", f"[fix]\n{typo}"))
     failed = venue.site.shell("exchange install prod --wait 20s", check=False)
     settings.write_text(good)
 

@@ -79,6 +79,8 @@ def test_only_the_host_whose_service_has_failed_may_restart():
     assert not unready_services(rows, 2, "b")
     for machine in "a", "c", "":
         assert unready_services(rows, 2, machine) == ["service fix is not ready"]
+    rows[1].state = "failed"
+    assert not unready_services(rows, 2, "c")
 
 
 def state_of(conditions, **changes):
