@@ -94,7 +94,7 @@ class Load:
         while answer is None:
             body, headers = self.custodian.signed(deposit)
             answer = await self.dealer.attempt("POST", "/custody/vault", data=body, headers=headers)
-        place = {"asset": "BTC", "address": f"0x{number // PAYOUTS_PER_ADDRESS:040x}"}
+        place = {"asset": "BTC", "address": f"0x{1 + number // PAYOUTS_PER_ADDRESS:040x}"}
         if place["address"] not in self.addresses:
             owner = {"member": "dealer", "account": "dealer", "request_id": f"address-{number}"}
             await self.as_operator(AddWithdrawalAddressRequest(**owner, **place))
