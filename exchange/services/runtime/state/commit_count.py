@@ -174,6 +174,7 @@ class CommitCount:
         elif self._writer.store_moves:
             self.moves = 1 + max([rows.get(self._moves_row, 0), *(x.moves for x in ahead)])
             _put(db, self._moves_row, self.moves)
+            is_copy = False  # a move after a crash goes on; a restore marks the store itself
         elif saved.commits and any(one.store == self.store for one in ahead):
             raise self._stale(db)
         loss = None

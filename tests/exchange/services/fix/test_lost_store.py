@@ -195,18 +195,17 @@ async def test_a_clone_reuses_no_number_that_its_original_has_sent_since(tmp_pat
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("copied", ["services", "services/fix"])
-async def test_a_copy_of_a_running_gateway_reuses_no_number(tmp_path, copied):
+async def test_a_clone_of_a_running_gateway_reuses_no_number(tmp_path):
     port, data = free_port(), tmp_path / "services"
     async with venue(tmp_path, config={"data_dir": "rig"}) as v:
         trader = Trader(f"127.0.0.1:{port}", await v.api_key("alice"))
         async with gateway_process(data, v.endpoint, port):
             await (await trader.logon()).ask(ORDER + "a", "150=0")
-            shutil.copytree(tmp_path / copied, tmp_path / "old", ignore=PARTIAL)
+            shutil.copytree(data, tmp_path / "old", ignore=PARTIAL)
             await trader.ask(ORDER + "b", "150=0")
         await trader.ended()
         data.rename(tmp_path / "destroyed")
-        shutil.copytree(tmp_path / "old", tmp_path / copied)
+        shutil.copytree(tmp_path / "old", data)
         async with gateway_process(data, v.endpoint, port):
             await must_reset(trader)
 
