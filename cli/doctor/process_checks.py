@@ -161,6 +161,7 @@ def services(venue: ProcessReports) -> Iterator[Finding]:
     """The services of each shard run, without alarms. Only those that run report settings."""
     yield from databases(venue)
     yield from lost_services(venue)
+    yield from shard_copies(venue)
     for number, (shard, listed) in enumerate(venue.registries.items()):
         where = f" on {shard}" if shard else ""
         rows = [*listed.services, *listed.absent]
@@ -179,6 +180,22 @@ def services(venue: ProcessReports) -> Iterator[Finding]:
         if unused := [name for name in missing - stopped if load_service(name).default]:
             problem = f"these services do not run{where}, and are not checked: {some_of(unused)}"
             yield Finding("services", problem, declared(REGISTRY, "lost").first_action)
+
+
+def shard_copies(venue: ProcessReports) -> Iterator[Finding]:
+    """Each further shard has a copy of the services that split their work by shard."""
+    registries = list(venue.registries.items())
+    at_home = {row.name for _, listed in registries[:1] for row in listed.services}
+    splitting = {name for name in at_home & {*service_names()} if load_service(name).splits}
+    for shard, listed in registries[1:]:
+        if missing := sorted(splitting - {row.name for row in listed.services}):
+            yield Finding(
+                "services",
+                f"shard {shard} has no copy of {some_of(missing)}, which should do the work for "
+                "its orders in place of the home shard",
+                f"run `exchange service run {' '.join(missing)}` with the endpoints of {shard}, "
+                "a data directory and database of its own, and an address in grpc_listen",
+            )
 
 
 def coverage(venue: ProcessReports) -> Iterator[Finding]:

@@ -75,9 +75,11 @@ class RemoteBackup(NamedTuple):
     def _copy_stores(self, shard: str, view: ClusterView, *, is_home: bool) -> None:
         writer = self.writer
         # Those that cover all shards read this one too, but have their state at home.
-        done = {name for name in service_names() if not is_home and load_service(name).spans}
-        skipped = done | STATELESS
         listed = self.app.drive(lambda: self._services(_primary(view)))
+        registered = {one.name for one in (*listed.services, *listed.absent)}
+        done = {name for name in service_names() if not is_home and load_service(name).spans}
+        done -= {name for name in done & registered if load_service(name).splits}
+        skipped = done | STATELESS
         standing_by = set[str]()
         for stores in map(configured_stores, self.configs if is_home else ()):
             if not stores.data_dir.is_dir():

@@ -48,7 +48,7 @@ def list_command() -> None:
 @click.option("--token-file", type=click.Path(path_type=Path), help="Token for the cluster.")
 @click.option("--set", "overrides", multiple=True, metavar="KEY=VALUE", help="Override a setting.")
 @click.option(
-    "--per-shard", is_flag=True, help="Without NAMES, only those that run once per shard."
+    "--per-shard", is_flag=True, help="Without NAMES, only those that run on every shard."
 )
 @click.option("--split", is_flag=True, help="Run one process per role, as `exchange up` does.")
 @click.option("--supervised", type=click.Path(path_type=Path), hidden=True)

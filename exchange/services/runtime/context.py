@@ -92,6 +92,9 @@ class Context(Clients, Generic[C]):
         copies: what it shares with other processes of the same service; None if there are none.
         shards: the logs that it covers, `home` first. Only a spanning service has several, and
             then its clients route to all of them.
+        is_shard_copy: it is the copy of a service that `splits` on a shard other than home. As for
+            any per-shard service, `home` is then that shard, with number 0 and no name.
+        shard_name, shard_number: of that shard in the venue; "" and 0 unless `is_shard_copy`.
         events, stored: those of `home`, the process's own cluster.
         directory, records: live, and never older than a batch from `events`.
         metrics: the Prometheus registry for its own metrics.
@@ -102,8 +105,11 @@ class Context(Clients, Generic[C]):
     """
 
     def __init__(self, name: str, shared: ProcessResources, access_log: AccessLog) -> None:
-        spans = shared.plan.services[name].spans
-        logs = shared.logs.all() if spans else [shared.logs.own]
+        service = shared.plan.services[name]
+        self.shard_number = shared.logs.own_number if service.splits else 0
+        self.is_shard_copy = bool(self.shard_number)
+        self.shard_name = shared.logs.own.name if self.is_shard_copy else ""
+        logs = shared.logs.all() if service.spans and not self.is_shard_copy else [shared.logs.own]
         super().__init__(name, shared.link, routed=len(logs) > 1)
         self.name = name
         self.shards = [Shard(name, log, self.spawn, is_one_of_many=len(logs) > 1) for log in logs]
@@ -129,7 +135,7 @@ class Context(Clients, Generic[C]):
         self.durability: DurabilityCheck | None = None
         self.notices = OperatorNotices(self.data_dir / NOTICES_FILE)
         self._noticed = asyncio.Event()
-        service, self.instance = shared.plan.services[name], shared.link.instance
+        self.instance = shared.link.instance
         self.rewinds = Rewinds(name, service, self.instance, self.shards, self.notice)
         placement = shared.plan.placement
         self.neighbors = placement.services if placement else frozenset()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib
 import importlib.util
 from collections.abc import Callable, Collection, Coroutine, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import msgspec
@@ -45,6 +45,8 @@ class Service:
         store_moves: although it takes no lease, a copy of its store replaces the original.
         schema: the module with its store's MIGRATIONS, for `exchange service move-stores`.
         before_move: takes a MovingStore, and adds what the service keeps beside the store.
+        splits: although it `spans`, a copy also runs on each other shard and covers that one; see
+            `Context.is_shard_copy`. Without `spans`, it runs only as such a copy.
     """
 
     run: Callable[[Any], Coroutine[Any, Any, None]]
@@ -65,6 +67,12 @@ class Service:
     store_moves: bool = False
     schema: str = ""
     before_move: Callable[[Any], None] | None = None
+    splits: bool = False
+
+    @property
+    def runs_per_shard(self) -> bool:
+        """Whether it runs on the shards other than home."""
+        return self.splits or not self.spans
 
     @property
     def has_database(self) -> bool:
@@ -95,9 +103,11 @@ def choose_services(
     for name in wanted or service_names():
         service = load_service(name)
         is_usual = service.default or (service.if_configured and name in tables)
-        if wanted or (is_usual and not (per_shard and service.spans)):
+        if wanted or (is_usual and not (per_shard and not service.runs_per_shard)):
             if missing := service.missing():
                 notes[name] = f"the {name} service {missing}"
+            elif per_shard and service.splits and not wanted:
+                chosen[name] = replace(service, spans=False)  # its home copy runs elsewhere
             else:
                 chosen[name] = service
     if wanted and notes:

@@ -54,6 +54,13 @@ class ShardConnections:
         name = self._reference.directory.shards.own
         return ShardConnection(name, 0, self._link, self._reference, self._stream)
 
+    @property
+    def own_number(self) -> int:
+        """The number of that cluster in the venue; 0 on the home shard and without shards."""
+        shards = self._reference.directory.shards
+        entry = shards.entries().get(shards.own) if shards.own != shards.home else None
+        return entry.number if entry else 0
+
     def all(self) -> list[ShardConnection]:
         """By number."""
         return [self.own, *self._others]
@@ -110,6 +117,8 @@ class ShardConnections:
             self._link.shard_directory.load(rows.values())
 
     def _wanted(self) -> list[tuple[str, int, tuple[str, ...]]]:
+        if self.own_number:
+            return []
         entries = self._reference.directory.shards.entries().items()
         return [(name, one.number, tuple(one.endpoints)) for name, one in entries if one.number]
 

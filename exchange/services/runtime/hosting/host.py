@@ -19,7 +19,7 @@ from exchange.services.runtime.access.certificates import Certificates
 from exchange.services.runtime.cluster.connections import ClusterConnection, log
 from exchange.services.runtime.cluster.dependency_watch import DependencyWatch
 from exchange.services.runtime.cluster.reference_data import ReferenceData
-from exchange.services.runtime.cluster.shard_logs import ShardConnections
+from exchange.services.runtime.cluster.shard_logs import LOOK_S, ShardConnections
 from exchange.services.runtime.context import ProcessResources
 from exchange.services.runtime.drill import require_own_cluster
 from exchange.services.runtime.hosting.runner import ServiceRunner
@@ -46,6 +46,7 @@ class ServiceHost:
         self._plan = plan
         self._tasks: list[asyncio.Task[None]] = []
         self._cleanup = AsyncExitStack()
+        self._is_stopping = False
 
     async def start(self) -> None:
         """Wait for the cluster, then launch the services. Raises OperatorFault."""
@@ -93,9 +94,11 @@ class ServiceHost:
                 self._spawn(keep_posting(self.shared, self.runners, placement))
             else:
                 self._cleanup.callback((await serve_monitoring(self.shared, self.runners)).close)
-        for name in self._plan.services:
-            self.runners[name] = ServiceRunner(name, self.shared)
-            self._mark_gaps(name)
+        for name, service in self._plan.services.items():
+            if service.spans or not service.splits or logs.own_number:
+                self._launch(name)
+        if not logs.own_number and any(one.splits for one in self._plan.services.values()):
+            self._spawn(self._split_on_joining())
 
     async def settle(self, timeout_s: float) -> None:
         """Wait until no service is still starting, and the cluster knows their state."""
@@ -128,6 +131,7 @@ class ServiceHost:
 
     async def stop(self) -> None:
         """Stop the services, deregister and disconnect."""
+        self._is_stopping = True
         await asyncio.gather(*(runner.stop() for runner in self.runners.values()))
         for task in self._tasks:
             cancel_until_done(task)
@@ -136,6 +140,21 @@ class ServiceHost:
             async with asyncio.timeout(LAST_REPORT_S):
                 await self._flush()
         await self._cleanup.aclose()
+
+    def _launch(self, name: str) -> None:
+        self.runners[name] = ServiceRunner(name, self.shared)
+        self._mark_gaps(name)
+
+    async def _split_on_joining(self) -> None:
+        """Start the shard copies once `exctl shard add` has made this cluster a further shard."""
+        while not self.shared.logs.own_number:  # noqa: ASYNC110 - as `ShardConnections.follow`
+            await asyncio.sleep(LOOK_S)
+        for name, service in self._plan.services.items():
+            if service.splits and name in self.runners:
+                self.runners[name].restart()
+            elif service.splits and not self._is_stopping:
+                self._launch(name)
+        await asyncio.Event().wait()  # `watch` expects that a shared task never ends
 
     def _mark_gaps(self, name: str) -> None:
         placement = self._plan.placement
@@ -151,7 +170,7 @@ class ServiceHost:
     async def _open_shards(self) -> None:
         """Connect to all shards for the spanning services, which restart when the list changes."""
         names = [name for name, service in self._plan.services.items() if service.spans]
-        self.shared.logs.check(names)
+        self.shared.logs.check([name for name in names if not self._plan.services[name].splits])
         opened = asyncio.Event()
 
         def on_opened() -> None:

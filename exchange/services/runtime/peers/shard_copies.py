@@ -1,0 +1,57 @@
+"""Lets the home copy of a service that `splits` find and call its copy on another shard."""
+
+from __future__ import annotations
+
+import time
+
+from exchange.api.v1.runtime_service_pb2 import ServiceStatus
+from exchange.client import UnavailableError
+from exchange.client.calls.service import SERVICE_NOT_RUNNING, Api
+from exchange.client.errors import Fault
+from exchange.services.runtime.shard import Shard
+
+FRESH_S = 1.0
+
+
+class ShardCopy:
+    """The copy of a service on one further shard, with its standbys. Methods raise ClientError.
+
+    A node forgets a copy that has stopped, and knows none just after its own start. So a service
+    that has handed work over must remember that in its store.
+    """
+
+    def __init__(self, service: str, shard: Shard) -> None:
+        self._service, self._shard = service, shard
+        self._listed: list[ServiceStatus] = []
+        self._fresh_until = 0.0
+
+    async def statuses(self) -> list[ServiceStatus]:
+        """Its rows in the shard's list of services. While the shard is down, the last known."""
+        if time.monotonic() >= self._fresh_until:
+            listed = await self._shard.if_up(self._shard.reader.services())
+            if listed is not None:
+                self._listed = [one for one in listed if one.name == self._service]
+            self._fresh_until = time.monotonic() + FRESH_S * bool(self._endpoints())
+        return self._listed
+
+    async def is_registered(self) -> bool:
+        """Whether the shard lists a copy, in any state."""
+        return bool(await self.statuses())
+
+    async def api(self, stub: type) -> Api:
+        """The RPCs of a generated stub class, called with the service's own rights.
+
+        Raises UnavailableError SERVICE_NOT_RUNNING unless a copy serves.
+        """
+        listed = await self.statuses()
+        if not (endpoints := self._endpoints()):
+            state = listed[0].state if listed else "not running"
+            message = f"the {self._service} service of shard {self._shard.name} is {state}"
+            raise UnavailableError(Fault("UNAVAILABLE", SERVICE_NOT_RUNNING, message))
+        client = self._shard.client.redirected(endpoints, self._service)
+        client.probes_services = True
+        return client.api(stub)
+
+    def _endpoints(self) -> list[str]:
+        running = (one for one in self._listed if one.state == "running")
+        return [one.endpoints["grpc"] for one in running if "grpc" in one.endpoints]
