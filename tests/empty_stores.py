@@ -28,11 +28,14 @@ def copied_stores():
     migrate, empty = Store.migrate, {}
 
     @functools.wraps(migrate)
-    async def migrate_once(store, migrations):
-        path, key = _new_file(store.engine.url), (store.name, *store.positions, *migrations)
+    async def migrate_once(store, migrations, *, deferred=0):
+        path, key = (
+            _new_file(store.engine.url),
+            (store.name, deferred, *store.positions, *migrations),
+        )
         if path and key in empty:
             path.write_bytes(empty[key])
-        await migrate(store, migrations)
+        await migrate(store, migrations, deferred=deferred)
         if path and key not in empty:
             with closing(sqlite3.connect(path)) as db:
                 empty[key] = db.serialize()

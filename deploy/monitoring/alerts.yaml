@@ -288,6 +288,7 @@ groups:
           or lockstep_service_alarm{service="audit", alarm=~"segment"} == 1
           or lockstep_service_alarm{service="identity", alarm=~"diverged"} == 1
           or lockstep_service_alarm{service="fix", alarm=~"store"} == 1
+          or lockstep_service_alarm{service="orders", alarm=~"copy .*"} == 1
           or lockstep_service_alarm{service="shards", alarm=~"unsettled"} == 1
         for: 1m
         labels: {severity: critical}
@@ -310,6 +311,7 @@ groups:
             {{- else if and (eq $labels.service "audit") (match "^segment$" $labels.alarm) }}Check the segments' folder or bucket, then run `exctl audit check`.
             {{- else if and (eq $labels.service "identity") (match "^diverged$" $labels.alarm) }}Review users, API keys and KYC statuses.
             {{- else if and (eq $labels.service "fix") (match "^store$" $labels.alarm) }}Check its database and disk.
+            {{- else if and (eq $labels.service "orders") (match "^copy .*$" $labels.alarm) }}Start `orders` on that shard, and check its address in `grpc_listen`.
             {{- else if and (eq $labels.service "shards") (match "^unsettled$" $labels.alarm) }}Run `exctl shard settle`.
             {{- end }}
           runbook: docs/venue/monitoring.md#lockstepcriticalalarm

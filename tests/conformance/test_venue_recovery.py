@@ -125,7 +125,7 @@ def test_a_further_shard_gets_the_services_that_run_once_per_shard():
         "shards",
     }
     other = {x for name, run in runs.items() if "-s2-" in name for x in run}
-    assert other == {name for name in home if not load_service(name).spans}
+    assert other == {name for name in home if not load_service(name).spans} | {"orders"}
     assert "s3://b/x/s2/history" in text
     assert "lockstep.s2." in text
 

@@ -117,7 +117,10 @@ def rebuild(app: App, name: str, yes: bool) -> None:
     from rich.console import Console
     from rich.progress import Progress
 
-    from exchange.services.runtime.state.rebuild_request import check_rebuildable, rebuild_service
+    from exchange.services.runtime.state.rebuild_request import (
+        check_rebuildable,
+        rebuild_everywhere,
+    )
 
     check_rebuildable(name := name.strip().lower())
     confirm(f"{name} is unavailable or incomplete until it has caught up", name, yes=yes)
@@ -125,7 +128,7 @@ def rebuild(app: App, name: str, yes: bool) -> None:
     with Progress(console=console, transient=True, disable=not console.is_terminal) as bar:
         task = bar.add_task(f"rebuilding {name}", total=None)
         copies = app.run(
-            lambda client: rebuild_service(
+            lambda client: rebuild_everywhere(
                 client, name, lambda done, total: bar.update(task, completed=done, total=total)
             )
         )

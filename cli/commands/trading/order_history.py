@@ -95,7 +95,9 @@ async def find_order(
                 cl_ord_id, order_id=order_id, member=member, account=account, symbol=symbol
             )
     except UnavailableError as error:
-        outage = error
+        from exchange.services.runtime.peers.order_history import HOME_ONLY
+
+        outage = None if error.message == HOME_ONLY else error
     try:
         record = OrderRecord(
             order=await client.get_order(

@@ -83,7 +83,7 @@ networkPolicy:
 # `nodeConfig` and `servicesConfig`, as in {s2: {nodes: {n1: {memory: 8Gi}}}}. With `ownCertificate`,
 # its services listen with SHARD-gateway.pem and .key from the Secret RELEASE-SHARD-gateway.
 shards: {}
-perShardServices: [marketdata, history, audit, reporting, kafka]
+perShardServices: [marketdata, history, audit, reporting, kafka, orders]
 # Runs the mirror and shards services if there are shards.
 mirror: {run: [mirror, shards], cpu: 500m, memory: 1Gi, minReplicas: 2, maxReplicas: 2}
 

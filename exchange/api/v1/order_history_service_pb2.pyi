@@ -13,6 +13,42 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class SyncOrderShardRequest(_message.Message):
+    __slots__ = ("document",)
+    DOCUMENT_FIELD_NUMBER: _ClassVar[int]
+    document: bytes
+    def __init__(self, document: _Optional[bytes] = ...) -> None: ...
+
+class SyncOrderShardResponse(_message.Message):
+    __slots__ = ("document",)
+    DOCUMENT_FIELD_NUMBER: _ClassVar[int]
+    document: bytes
+    def __init__(self, document: _Optional[bytes] = ...) -> None: ...
+
+class ReadOrderShardRequest(_message.Message):
+    __slots__ = ("document",)
+    DOCUMENT_FIELD_NUMBER: _ClassVar[int]
+    document: bytes
+    def __init__(self, document: _Optional[bytes] = ...) -> None: ...
+
+class ReadOrderShardResponse(_message.Message):
+    __slots__ = ("document", "progress")
+    DOCUMENT_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_FIELD_NUMBER: _ClassVar[int]
+    document: bytes
+    progress: bytes
+    def __init__(self, document: _Optional[bytes] = ..., progress: _Optional[bytes] = ...) -> None: ...
+
+class PurgeOrderShardRequest(_message.Message):
+    __slots__ = ("document",)
+    DOCUMENT_FIELD_NUMBER: _ClassVar[int]
+    document: bytes
+    def __init__(self, document: _Optional[bytes] = ...) -> None: ...
+
+class PurgeOrderShardResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
 class DisplayTerms(_message.Message):
     __slots__ = ("qty_decimals", "price_decimals", "price_offset", "currency", "contract_multiplier")
     QTY_DECIMALS_FIELD_NUMBER: _ClassVar[int]

@@ -281,3 +281,173 @@ class OrderHistoryService:
             timeout,
             metadata,
             _registered_method=True)
+
+
+class OrderShardServiceStub:
+    """Served by the copy of the orders service on each shard but home, for the copy on the home shard.
+    The documents are MessagePack, as exchange/services/orders/shard_reads.py defines them. They are
+    not for other clients.
+    """
+
+    def __init__(self, channel):
+        """Constructor.
+
+        Args:
+            channel: A grpc.Channel.
+        """
+        self.SyncOrderShard = channel.unary_unary(
+                '/exchange.api.v1.OrderShardService/SyncOrderShard',
+                request_serializer=exchange_dot_api_dot_v1_dot_order__history__service__pb2.SyncOrderShardRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_order__history__service__pb2.SyncOrderShardResponse.FromString,
+                _registered_method=True)
+        self.ReadOrderShard = channel.unary_unary(
+                '/exchange.api.v1.OrderShardService/ReadOrderShard',
+                request_serializer=exchange_dot_api_dot_v1_dot_order__history__service__pb2.ReadOrderShardRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_order__history__service__pb2.ReadOrderShardResponse.FromString,
+                _registered_method=True)
+        self.PurgeOrderShard = channel.unary_unary(
+                '/exchange.api.v1.OrderShardService/PurgeOrderShard',
+                request_serializer=exchange_dot_api_dot_v1_dot_order__history__service__pb2.PurgeOrderShardRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_order__history__service__pb2.PurgeOrderShardResponse.FromString,
+                _registered_method=True)
+
+
+class OrderShardServiceServicer:
+    """Served by the copy of the orders service on each shard but home, for the copy on the home shard.
+    The documents are MessagePack, as exchange/services/orders/shard_reads.py defines them. They are
+    not for other clients.
+    """
+
+    def SyncOrderShard(self, request, context):
+        """Returns how far the copy has come, and takes the home copy's retention settings.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ReadOrderShard(self, request, context):
+        """Reads stored rows or index entries.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def PurgeOrderShard(self, request, context):
+        """Deletes expired orders that also have rows in other stores.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+
+def add_OrderShardServiceServicer_to_server(servicer, server):
+    rpc_method_handlers = {
+            'SyncOrderShard': grpc.unary_unary_rpc_method_handler(
+                    servicer.SyncOrderShard,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_order__history__service__pb2.SyncOrderShardRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_order__history__service__pb2.SyncOrderShardResponse.SerializeToString,
+            ),
+            'ReadOrderShard': grpc.unary_unary_rpc_method_handler(
+                    servicer.ReadOrderShard,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_order__history__service__pb2.ReadOrderShardRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_order__history__service__pb2.ReadOrderShardResponse.SerializeToString,
+            ),
+            'PurgeOrderShard': grpc.unary_unary_rpc_method_handler(
+                    servicer.PurgeOrderShard,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_order__history__service__pb2.PurgeOrderShardRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_order__history__service__pb2.PurgeOrderShardResponse.SerializeToString,
+            ),
+    }
+    generic_handler = grpc.method_handlers_generic_handler(
+            'exchange.api.v1.OrderShardService', rpc_method_handlers)
+    server.add_generic_rpc_handlers((generic_handler,))
+    server.add_registered_method_handlers('exchange.api.v1.OrderShardService', rpc_method_handlers)
+
+
+ # This class is part of an EXPERIMENTAL API.
+class OrderShardService:
+    """Served by the copy of the orders service on each shard but home, for the copy on the home shard.
+    The documents are MessagePack, as exchange/services/orders/shard_reads.py defines them. They are
+    not for other clients.
+    """
+
+    @staticmethod
+    def SyncOrderShard(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.OrderShardService/SyncOrderShard',
+            exchange_dot_api_dot_v1_dot_order__history__service__pb2.SyncOrderShardRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_order__history__service__pb2.SyncOrderShardResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ReadOrderShard(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.OrderShardService/ReadOrderShard',
+            exchange_dot_api_dot_v1_dot_order__history__service__pb2.ReadOrderShardRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_order__history__service__pb2.ReadOrderShardResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def PurgeOrderShard(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.OrderShardService/PurgeOrderShard',
+            exchange_dot_api_dot_v1_dot_order__history__service__pb2.PurgeOrderShardRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_order__history__service__pb2.PurgeOrderShardResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)

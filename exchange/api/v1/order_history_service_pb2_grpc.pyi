@@ -113,3 +113,67 @@ class OrderHistoryServiceServicer(metaclass=_abc_1.ABCMeta):
         """Lists the orders and fills that a restore or disaster recovery promotion took back."""
 
 def add_OrderHistoryServiceServicer_to_server(servicer: OrderHistoryServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...
+
+class OrderShardServiceStub:
+    """Served by the copy of the orders service on each shard but home, for the copy on the home shard.
+    The documents are MessagePack, as exchange/services/orders/shard_reads.py defines them. They are
+    not for other clients.
+    """
+
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> OrderShardServiceAsyncStub: ...
+    SyncOrderShard: _grpc.UnaryUnaryMultiCallable[_order_history_service_pb2.SyncOrderShardRequest, _order_history_service_pb2.SyncOrderShardResponse]
+    """Returns how far the copy has come, and takes the home copy's retention settings."""
+    ReadOrderShard: _grpc.UnaryUnaryMultiCallable[_order_history_service_pb2.ReadOrderShardRequest, _order_history_service_pb2.ReadOrderShardResponse]
+    """Reads stored rows or index entries."""
+    PurgeOrderShard: _grpc.UnaryUnaryMultiCallable[_order_history_service_pb2.PurgeOrderShardRequest, _order_history_service_pb2.PurgeOrderShardResponse]
+    """Deletes expired orders that also have rows in other stores."""
+
+@_typing.type_check_only
+class OrderShardServiceAsyncStub(OrderShardServiceStub):
+    """Served by the copy of the orders service on each shard but home, for the copy on the home shard.
+    The documents are MessagePack, as exchange/services/orders/shard_reads.py defines them. They are
+    not for other clients.
+    """
+
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    SyncOrderShard: _aio.UnaryUnaryMultiCallable[_order_history_service_pb2.SyncOrderShardRequest, _order_history_service_pb2.SyncOrderShardResponse]  # type: ignore[assignment]
+    """Returns how far the copy has come, and takes the home copy's retention settings."""
+    ReadOrderShard: _aio.UnaryUnaryMultiCallable[_order_history_service_pb2.ReadOrderShardRequest, _order_history_service_pb2.ReadOrderShardResponse]  # type: ignore[assignment]
+    """Reads stored rows or index entries."""
+    PurgeOrderShard: _aio.UnaryUnaryMultiCallable[_order_history_service_pb2.PurgeOrderShardRequest, _order_history_service_pb2.PurgeOrderShardResponse]  # type: ignore[assignment]
+    """Deletes expired orders that also have rows in other stores."""
+
+class OrderShardServiceServicer(metaclass=_abc_1.ABCMeta):
+    """Served by the copy of the orders service on each shard but home, for the copy on the home shard.
+    The documents are MessagePack, as exchange/services/orders/shard_reads.py defines them. They are
+    not for other clients.
+    """
+
+    @_abc_1.abstractmethod
+    def SyncOrderShard(
+        self,
+        request: _order_history_service_pb2.SyncOrderShardRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_order_history_service_pb2.SyncOrderShardResponse, _abc.Awaitable[_order_history_service_pb2.SyncOrderShardResponse]]:
+        """Returns how far the copy has come, and takes the home copy's retention settings."""
+
+    @_abc_1.abstractmethod
+    def ReadOrderShard(
+        self,
+        request: _order_history_service_pb2.ReadOrderShardRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_order_history_service_pb2.ReadOrderShardResponse, _abc.Awaitable[_order_history_service_pb2.ReadOrderShardResponse]]:
+        """Reads stored rows or index entries."""
+
+    @_abc_1.abstractmethod
+    def PurgeOrderShard(
+        self,
+        request: _order_history_service_pb2.PurgeOrderShardRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_order_history_service_pb2.PurgeOrderShardResponse, _abc.Awaitable[_order_history_service_pb2.PurgeOrderShardResponse]]:
+        """Deletes expired orders that also have rows in other stores."""
+
+def add_OrderShardServiceServicer_to_server(servicer: OrderShardServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -12,7 +12,7 @@ import sqlalchemy as sa
 
 from exchange.model.enums import InstrumentStatus
 from exchange.model.market.instrument import Account, Instrument, Member
-from exchange.model.store.shards import shard_number
+from exchange.model.store.shards import id_base, shard_number
 from exchange.services.orders.schema import REFERENCE, insert
 from exchange.services.runtime.cluster.venue_directory import local_id, venue_id
 
@@ -85,9 +85,15 @@ class InstrumentCatalog:
             parcel,
         )
         if version != self.at(listing):
-            insert(db, REFERENCE, [(place, INSTRUMENT, listing, msgspec.json.encode(version))])
-            with self._lock:
-                self._add(place, listing, version)
+            self.put_version(db, place, listing, version)
+
+    def put_version(
+        self, db: sa.Connection, place: int, listing: int, version: InstrumentVersion
+    ) -> None:
+        """Store a version that follows all others of its listing."""
+        insert(db, REFERENCE, [(place, INSTRUMENT, listing, msgspec.json.encode(version))])
+        with self._lock:
+            self._add(place, listing, version)
 
     def at(self, listing: int, place: int = 1 << 63) -> InstrumentVersion:
         """The version in force at a place; by default the newest."""
@@ -121,6 +127,13 @@ class InstrumentCatalog:
         self._by_symbol[version.symbol].add(listing)
         if version.parcel:
             self._by_parcel[version.parcel].append(listing)
+
+
+def last_version_place(db: sa.Connection, shard: int) -> int:
+    """The place of the newest version of any of a shard's instruments; 0 if there is none."""
+    own = REFERENCE.c.place.between(id_base(shard), id_base(shard + 1) - 1)
+    query = sa.select(REFERENCE.c.place).where(own).filter_by(kind=INSTRUMENT)
+    return db.scalar(query.order_by(REFERENCE.c.place.desc()).limit(1)) or 0
 
 
 def name_row(place: int, named: Member | Account) -> tuple[int, int, int, bytes]:

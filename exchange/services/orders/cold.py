@@ -15,6 +15,7 @@ import sqlalchemy as sa
 from exchange.model.store.shards import id_base, shard_number
 from exchange.services.orders import client_id_index, records, time_index, trades
 from exchange.services.orders.blocks import documents
+from exchange.services.orders.ownership import shards_of
 from exchange.services.orders.retention import OldPlaces, forget_undo
 from exchange.services.orders.schema import ALIASES, KEYS_AT_ONCE, ORDERS
 from exchange.services.orders.segments import Key, SegmentedIndex
@@ -35,7 +36,7 @@ async def move_old(mover: ColdMover, before_ns: int) -> None:
     old = await mover.store.read(OldPlaces)
     for ended in (ORDERS.c.unfilled_ns, ORDERS.c.executed_ns):
         await _move_orders(mover, ended, before_ns, old)
-    for shard in mover.store.positions:
+    for shard in shards_of(mover.store):
         await _move_trades(mover, shard, before_ns, old)
 
     def named_early(columns: Any) -> Any:

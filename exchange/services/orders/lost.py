@@ -27,7 +27,8 @@ class LostTail:
 
     They are the rows after its last kept event. Take the fills first.
 
-    `kept` has that event for each shard that goes back now.
+    `kept` has that event for each shard that goes back now. A store that `is_shard_copy` lists
+    every lost arrival of a moved order, and the home copy then looks for its earlier row.
     """
 
     def __init__(
@@ -37,7 +38,10 @@ class LostTail:
         catalog: InstrumentCatalog,
         kept: Mapping[int, int],
         fork_ns: int,
+        *,
+        is_shard_copy: bool = False,
     ) -> None:
+        self._is_shard_copy = is_shard_copy
         self._db, self._shard, self._kept, self._fork_ns = db, shard, kept[shard], fork_ns
         self._all_kept = kept
         self._parcels: set[str] = set()
@@ -98,7 +102,8 @@ class LostTail:
                 deleted[key] = now
                 if earlier := self._kept_export(row):
                     lost.restored.CopyFrom(show(earlier))
-            if lost.HasField("restored") or not now.arrived_in:  # else its earlier row is listed
+            is_listed_earlier = now.arrived_in and not lost.HasField("restored")
+            if self._is_shard_copy or not is_listed_earlier:
                 rows.append(self._row(lost, -2 * abs(key) - (key < 0), now.ts_ns))
             self._parcels.update(filter(None, (now.arrived_in, now.left_in)))
         insert(db, LOST, rows)

@@ -6,14 +6,17 @@ can take back either. Linking is therefore repeated whenever one side changes.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any
 
 import sqlalchemy as sa
 
 from exchange.services.orders import records
 from exchange.services.orders.records import OrderRow
-from exchange.services.orders.schema import LINKS
+from exchange.services.orders.schema import HORIZONS, LINKS, MOVED, select_in
+
+HANDED_OVER = "handed over"
+"""The kind of a row in HORIZONS which says that a shard's later rows are in that shard's store."""
 
 _IDENTITY = ("ts_ns", "place", "first_order_id")
 
@@ -50,7 +53,19 @@ def _update(db: sa.Connection, rows: list[dict[str, Any]]) -> None:
 
 def linked(db: sa.Connection, **equal: Any) -> list[OrderRow]:
     """The orders that have these values in LINKS."""
-    return list(records.rows(db, db.scalars(sa.select(LINKS.c.id).filter_by(**equal))).values())
+    return list(known_rows(db, db.scalars(sa.select(LINKS.c.id).filter_by(**equal)).all()).values())
+
+
+def handed_over(db: sa.Connection) -> set[int]:
+    """The shards that this store no longer follows."""
+    return set(db.scalars(sa.select(HORIZONS.c.shard).filter_by(kind=HANDED_OVER)))
+
+
+def known_rows(db: sa.Connection, keys: Collection[int]) -> dict[int, OrderRow]:
+    """As `records.rows`, also for the orders in MOVED, whose state there may be outdated."""
+    moved = select_in(db, MOVED, "id,data", keys) if handed_over(db) else ()
+    found = {row.id: records.decode(row.data) for row in moved}
+    return records.identified(db, records.load(db, set(keys) - found.keys()) | found)
 
 
 def same_order(db: sa.Connection, row: OrderRow, **equal: Any) -> list[OrderRow]:
@@ -66,6 +81,6 @@ def rows_of(db: sa.Connection, row: OrderRow) -> list[OrderRow]:
     arrivals = {one.record.arrived_in: one for one in same_order(db, row)}
     followed = {one.record.left_in for one in arrivals.values() if one.superseded}
     chain = [one for parcel, one in sorted(arrivals.items()) if parcel not in followed][:1]
-    while chain[-1].superseded:
+    while chain and chain[-1].superseded:
         chain.append(arrivals[chain[-1].record.left_in])
-    return chain
+    return chain or [row]  # a shard's store can have a move from before this store's first event

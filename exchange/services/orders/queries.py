@@ -1,4 +1,4 @@
-"""The reads of the store. Each runs on a thread, in one consistent view."""
+"""The queries of the service. Each runs on a thread, in one consistent view of the home store."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ from exchange.model.money.risk_event import TradeBusted
 from exchange.model.orders.identity import reused_id_text
 from exchange.model.store.shards import id_base, shard_number
 from exchange.schedule.moments import show_moment
-from exchange.services.orders import client_id_index, records, time_index, trades
+from exchange.services.orders import client_id_index, time_index, trades
 from exchange.services.orders.messages import MessageBuilder
 from exchange.services.orders.moves import rows_of
 from exchange.services.orders.paging import Entry, Key, PageWindow, in_order, read_page
 from exchange.services.orders.records import OrderRow
-from exchange.services.orders.retention import EXECUTED, UNFILLED, OldPlaces, horizon, in_shard
+from exchange.services.orders.retention import EXECUTED, UNFILLED, in_shard
 from exchange.services.orders.schema import LINKS, PAGES
 from exchange.services.orders.time_index import NEIGHBOUR_BITS, IndexList, TimeIndex
+from exchange.services.orders.venue_rows import VenueRows
 from exchange.services.runtime.cluster.venue_directory import local_id
-from exchange.services.runtime.cold.lists import cold_of
 
 Fill = tuple[trades.StoredTrade, int]
 """An event, and the id of one of its sides."""
@@ -57,17 +57,22 @@ class OrderQueryScope(NamedTuple):
         """Whether a listing is inside it."""
         return not self.listings or listing in self.listings
 
+    def reaches(self, shard: int) -> bool:
+        """Whether any of its listings is on a shard."""
+        return not self.listings or any(local_id(one)[0] == shard for one in self.listings)
+
     def lists(self, db: sa.Connection, of_member: TimeIndex) -> list[IndexList]:
         """Its lists of orders or fills. Those of a member also have other listings."""
-        if not self.accounts:
-            return list(time_index.of_all_shards(db, of_member, self.member_id))
-        if self.listings:
+        if self.accounts and self.listings:
             return [
                 IndexList(of_member + 2, x, one) for x in self.accounts for one in self.listings
             ]
-        return [
-            one for x in self.accounts for one in time_index.of_all_shards(db, of_member + 1, x)
-        ]
+        kind = of_member + bool(self.accounts)
+        lists: set[IndexList] = set()
+        for owner in self.accounts or [self.member_id]:
+            lists.update(time_index.of_all_shards(db, kind, owner))
+            lists.update(IndexList(kind, owner, shard) for shard in VenueRows(db).copies)
+        return sorted(one for one in lists if self.reaches(one.part))
 
     def linked(self, db: sa.Connection, window: PageWindow) -> Iterator[Iterable[Entry]]:
         """The scope's lists of the orders in LINKS."""
@@ -76,7 +81,8 @@ class OrderQueryScope(NamedTuple):
             parts = [part & (LINKS.c.listing == one) for part in parts for one in self.listings]
         for part in parts or [LINKS.c.member_id == self.member_id]:
             rows = in_order(db, LINKS.c.place, part & (LINKS.c.superseded == 0), window)
-            yield ((row.ts_ns, row.place, row.id) for row in rows)
+            # Key 0 loads nothing, so an order in another listing needs no other shard's store.
+            yield ((x.ts_ns, x.place, x.id if self.covers(x.listing) else 0) for x in rows)
 
 
 def get_order(
@@ -88,12 +94,13 @@ def get_order(
     is_strict: bool = False,
 ) -> pb.OrderRecord:
     """An order with all its ids. Raises ClientFault. `is_strict` is `refuse_reused_ids`."""
+    venue = VenueRows(db)
     if request.order_id:
-        rows = _by_order_id(db, scope, request.order_id)
+        rows = _by_order_id(venue, scope, request.order_id)
     else:
-        rows = _by_client_id(db, scope, request, is_strict=is_strict)
+        rows = _by_client_id(venue, scope, request, is_strict=is_strict)
     if not rows:
-        since = horizon(db, UNFILLED, EXECUTED)
+        since = venue.horizon(UNFILLED, EXECUTED)
         kept = f"; orders entered before {show_moment(since)} may have been deleted" * bool(since)
         name = request.order_id or request.cl_ord_id
         raise ClientFault("UNKNOWN_ORDER", f"there is no order {name!r}{kept}")
@@ -102,13 +109,13 @@ def get_order(
     message.first_cl_ord_id = rows[0].record.first_cl_ord_id
     message.cl_ord_ids.append(message.first_cl_ord_id)
     for row in rows:
-        message.cl_ord_ids.extend(records.aliases(db, row, ALIASES_MAX))
+        message.cl_ord_ids.extend(venue.aliases(row, ALIASES_MAX))
     return message
 
 
 def is_in_transit(db: sa.Connection, order_id: int) -> bool:
     """Whether another shard may know more about an order."""
-    row = _order(db, order_id)
+    row = _order(VenueRows(db), order_id)
     return row is not None and bool(row.record.arrived_in or row.record.left_in)
 
 
@@ -120,10 +127,10 @@ def list_orders(
     request: pb.ListOrderHistoryRequest,
 ) -> tuple[pb.ListOrderHistoryResponse, Key | None]:
     """A page of orders, and where the next begins."""
-    response = pb.ListOrderHistoryResponse()
-    start = _start(db, scope, request, "from_order_id")
+    response, venue = pb.ListOrderHistoryResponse(), VenueRows(db)
+    start = _start(venue, scope, request, "from_order_id")
     kinds = (EXECUTED,) if request.executed_only else (EXECUTED, UNFILLED)
-    window = _bounded(request, response, window, start, horizon(db, *kinds))
+    window = _bounded(request, response, window, start, venue.horizon(*kinds))
 
     def is_wanted(row: OrderRow) -> bool:
         if row.superseded or not scope.covers(row.listing):
@@ -133,11 +140,18 @@ def list_orders(
         return row.id > 0 or not request.accepted_only
 
     def load(entries: Sequence[Entry]) -> Iterator[OrderRow | None]:
-        found = records.rows(db, (key for _, _, key in entries))
-        return (row if is_wanted(row := found[key]) else None for _, _, key in entries)
+        found = venue.orders(key for _, _, key in entries)
+        for entry in entries:
+            row = found.get(entry[2])
+            yield row if row and venue.is_listed_at(row, entry) and is_wanted(row) else None
 
-    listed = time_index.read_all(db, scope.lists(db, TimeIndex.ORDERS_OF_MEMBER), window)
-    rows, following = read_page([listed, *scope.linked(db, window)], window, load)
+    ranges = [
+        *venue.entries(scope.lists(db, TimeIndex.ORDERS_OF_MEMBER), window),
+        *venue.seeded_entries(scope.member_id, scope.accounts, scope.reaches, window),
+        *scope.linked(db, window),
+    ]
+    rows, following = read_page(ranges, window, load)
+    _bounded(request, response, window, start, venue.horizon(*kinds))  # after a purge meanwhile
     for row in rows:
         response.records.append(messages.order(row))
         if row.record.arrived_in:
@@ -153,37 +167,35 @@ def list_fills(
     request: pb.ListFillsRequest,
 ) -> tuple[pb.ListFillsResponse, Key | None]:
     """A page of fills, and where the next begins."""
-    response, orders = pb.ListFillsResponse(), []
-    start = _start(db, scope, request, "from_trade_id")
-    start, since = start and (start[0], 2 * start[1]), horizon(db, EXECUTED)
+    response, venue, orders = pb.ListFillsResponse(), VenueRows(db), []
+    start = _start(venue, scope, request, "from_trade_id")
+    start, since = start and (start[0], 2 * start[1]), venue.horizon(EXECUTED)
     if request.order_id:
-        orders = _by_order_id(db, scope, request.order_id)
+        orders = _by_order_id(venue, scope, request.order_id)
         if orders and not request.HasField("start_time"):
             start = start or (min(row.record.entry_ns for row in orders), 0)
     window = _bounded(request, response, window, start, since)
 
-    def of_order(key: int) -> Iterator[Entry]:
-        entries = time_index.read_all(
-            db, [IndexList(TimeIndex.FILLS_OF_ORDERS, key >> NEIGHBOUR_BITS)], window
-        )
-        return (entry for entry in entries if entry[2] == key)
-
     def load(entries: Sequence[Entry]) -> Iterator[Fill | None]:
-        found = trades.load(db, (fill_id // 2 for _, fill_id, _ in entries))
+        found = venue.trades(fill_id // 2 for _, fill_id, _ in entries)
         for _, fill_id, _ in entries:
-            row = found[fill_id // 2]
-            yield (row, fill_id) if orders or scope.covers(row.listing) else None
+            row = found.get(fill_id // 2)
+            yield (row, fill_id) if row and (orders or scope.covers(row.listing)) else None
 
     lists = () if request.order_id else scope.lists(db, TimeIndex.FILLS_OF_MEMBER)
-    ranges = [time_index.read_all(db, lists, window), *(of_order(x.id) for x in orders)]
+    ranges = venue.entries(lists, window)
+    for order in orders:
+        neighbours = IndexList(TimeIndex.FILLS_OF_ORDERS, order.id >> NEIGHBOUR_BITS)
+        ranges += venue.entries([neighbours], window, order_id=order.id)
     fills, following = read_page(ranges, window, load)
-    response.fills.extend(fill_messages(db, messages, _net(db, fills) if request.net else fills))
+    response.fills.extend(fill_messages(db, messages, _net(venue, fills) if request.net else fills))
+    _bounded(request, response, window, start, venue.horizon(EXECUTED))  # after a purge meanwhile
     return response, following
 
 
-def _net(db: sa.Connection, fills: Sequence[Fill]) -> list[Fill]:
+def _net(venue: VenueRows, fills: Sequence[Fill]) -> list[Fill]:
     """The fills that stand, with their corrected terms."""
-    revisions, found = trades.revisions(db, (row for row, _ in fills)), []
+    revisions, found = venue.revisions(row for row, _ in fills), []
     for row, fill_id in fills:
         event, revision = row.event, revisions.get(row.event.trade_id)
         if row.is_revision or isinstance(revision, TradeBusted):
@@ -200,7 +212,7 @@ def fill_messages(
 ) -> list[pb.FillRecord]:
     """Fills as messages, with their orders' first ids."""
     keys = [(row.event.sell if fill_id % 2 else row.event.buy).order_id for row, fill_id in fills]
-    first = {key: row.first_order_id for key, row in records.rows(db, keys).items()}
+    first = {key: row.first_order_id for key, row in VenueRows(db).orders(keys).items()}
     return [messages.fill(*fill, first.get(key, 0)) for fill, key in zip(fills, keys, strict=True)]
 
 
@@ -212,19 +224,18 @@ def list_trades(
     request: pb.ListTradeHistoryRequest,
 ) -> tuple[pb.ListTradeHistoryResponse, Key | None]:
     """A page of public trades, and where the next begins."""
-    response = pb.ListTradeHistoryResponse()
-    start = _start(db, scope, request, "from_trade_id")
-    window = _bounded(request, response, window, start, horizon(db, EXECUTED))
+    response, venue = pb.ListTradeHistoryResponse(), VenueRows(db)
+    start = _start(venue, scope, request, "from_trade_id")
+    window = _bounded(request, response, window, start, venue.horizon(EXECUTED))
 
-    def load(entries: Sequence[Entry]) -> Iterator[trades.StoredTrade]:
-        found = trades.load(db, (place for _, place, _ in entries))
-        return (found[place] for _, place, _ in entries)
+    def load(entries: Sequence[Entry]) -> Iterator[trades.StoredTrade | None]:
+        found = venue.trades(place for _, place, _ in entries)
+        return (found.get(place) for _, place, _ in entries)
 
-    listed = time_index.read_all(
-        db, [IndexList(TimeIndex.TRADES, one) for one in scope.listings], window
-    )
-    rows, following = read_page([listed], window, load)
-    revisions = trades.revisions(db, rows)
+    lists = [IndexList(TimeIndex.TRADES, one) for one in scope.listings]
+    rows, following = read_page(venue.entries(lists, window), window, load)
+    revisions = venue.revisions(rows)
+    _bounded(request, response, window, start, venue.horizon(EXECUTED))  # after a purge meanwhile
     for row in rows:
         revision = revisions.get(row.event.trade_id)
         if not (request.net and isinstance(revision, TradeBusted)):
@@ -234,39 +245,38 @@ def list_trades(
 
 def last_written(db: sa.Connection, shard: int) -> int:
     """An event of a shard up to which this view has all fills, and after which it has none."""
+    if copy := VenueRows(db).copies.get(shard):
+        return copy.through - id_base(shard)
     place = db.scalar(sa.select(sa.func.max(PAGES.c.id)).where(in_shard(PAGES.c.id, shard)))
     return place - id_base(shard) if place else 0
 
 
-def _order(db: sa.Connection, key: int) -> OrderRow | None:
-    return records.rows(db, [min(key, ID_MAX)]).get(key)
+def _order(venue: VenueRows, key: int) -> OrderRow | None:
+    return venue.orders([min(key, ID_MAX)]).get(key)
 
 
-def _by_order_id(db: sa.Connection, scope: OrderQueryScope, order_id: int) -> list[OrderRow]:
-    if row := _order(db, order_id):
-        return rows_of(db, row) if scope.has(row) else []
-    since = horizon(db, UNFILLED, EXECUTED, shard=shard_number(order_id))
-    if since and _after(_order_up_to(db, min(order_id, ID_MAX)))[0] < since:
+def _by_order_id(venue: VenueRows, scope: OrderQueryScope, order_id: int) -> list[OrderRow]:
+    if row := _order(venue, order_id):
+        return venue.rows_of(row) if scope.has(row) else []
+    since = venue.horizon(UNFILLED, EXECUTED, shard=shard_number(order_id))
+    if since and _after(_order_up_to(venue, min(order_id, ID_MAX)))[0] < since:
         raise _beyond_retention(f"order {order_id} is not kept", since)
     return []
 
 
 def _by_client_id(
-    db: sa.Connection, scope: OrderQueryScope, request: pb.GetOrderRecordRequest, *, is_strict: bool
+    venue: VenueRows, scope: OrderQueryScope, request: pb.GetOrderRecordRequest, *, is_strict: bool
 ) -> list[OrderRow]:
     """Recent uses of the id come first, so that finding them never waits for cold storage."""
-    uses = client_id_index.find(db, scope.member_id, request.cl_ord_id)
-    if cold_of(db):
-        old = OldPlaces(db)
-        recent = [one for one in uses if one.place not in old]
-        if rows := _by_use(db, scope, request, recent, is_strict=is_strict):
+    for only_recent in (True, False) if venue.has_cold_rows else (False,):
+        uses = venue.uses(scope.member_id, request.cl_ord_id, scope.reaches, recent=only_recent)
+        if rows := _by_use(venue, scope, request, uses, is_strict=is_strict):
             return rows
-        uses += client_id_index.find(db, scope.member_id, request.cl_ord_id, moved=True)
-    return _by_use(db, scope, request, uses, is_strict=is_strict)
+    return []
 
 
 def _by_use(
-    db: sa.Connection,
+    venue: VenueRows,
     scope: OrderQueryScope,
     request: pb.GetOrderRecordRequest,
     uses: list[client_id_index.ClientIdEntry],
@@ -277,7 +287,7 @@ def _by_use(
     uses = [one for one in uses if not scope.accounts or one.account_id in scope.accounts]
 
     def newest(id_scope: int) -> OrderRow | None:
-        found = records.rows(db, (one.key for one in uses if one.id_scope == id_scope)).values()
+        found = venue.orders(one.key for one in uses if one.id_scope == id_scope).values()
         inside = [row for row in found if scope.covers(row.listing)]
         live = {shard_number(row.id): row for row in inside if row.record.order.leaves_qty}
         if is_strict and len({row.first_order_id for row in live.values()}) > 1:
@@ -287,7 +297,7 @@ def _by_use(
     own = request.id_scope or (scope.accounts[0] if request.account else 0)
     for id_scope in dict.fromkeys((own, 0)):
         if row := newest(id_scope):
-            return rows_of(db, row)
+            return venue.rows_of(row)
     others = list(islice(filter(None, map(newest, {one.id_scope for one in uses})), 2))
     if len(others) > 1:
         raise ClientFault(
@@ -295,7 +305,7 @@ def _by_use(
             f"several accounts or sessions have used {request.cl_ord_id!r}; "
             "name the account or the order id",
         )
-    return rows_of(db, others[0]) if others else []
+    return venue.rows_of(others[0]) if others else []
 
 
 class _Found(NamedTuple):
@@ -306,15 +316,15 @@ class _Found(NamedTuple):
     key: Key
 
 
-def _order_up_to(db: sa.Connection, order_id: int) -> _Found | None:
+def _order_up_to(venue: VenueRows, order_id: int) -> _Found | None:
     """The order with an id, or else the one of that shard with the next lower id."""
-    key = records.key_up_to(db, id_base(shard_number(order_id)), order_id)
-    row = None if key is None else _order(db, key)
+    key = venue.key_up_to(order_id)
+    row = None if key is None else _order(venue, key)
     return row and _Found(row.id, row.listing, (row.ts_ns, row.place))
 
 
-def _trade_up_to(db: sa.Connection, trade_id: int) -> _Found | None:
-    row = trades.up_to(db, trade_id)
+def _trade_up_to(venue: VenueRows, trade_id: int) -> _Found | None:
+    row = venue.trade_up_to(trade_id)
     return row and _Found(row.event.trade_id, row.listing, (row.ts_ns, row.place))
 
 
@@ -322,7 +332,7 @@ def _after(found: _Found | None) -> Key:
     return (found.key[0], found.key[1] + 1) if found else (0, 0)
 
 
-def _start(db: sa.Connection, scope: OrderQueryScope, request: Any, field: str) -> Key | None:
+def _start(venue: VenueRows, scope: OrderQueryScope, request: Any, field: str) -> Key | None:
     """Where a list from an id on begins.
 
     Ids rise with time only within one shard. A client that asks for its last id plus one must also
@@ -335,10 +345,10 @@ def _start(db: sa.Connection, scope: OrderQueryScope, request: Any, field: str) 
     if not first_id or (shards and shard_number(first_id) not in shards):
         return (ID_MAX, 0) if shard_number(first_id) > max(shards, default=0) else (0, 0)
     up_to = _order_up_to if field == "from_order_id" else _trade_up_to
-    earlier = up_to(db, first_id - 1)
+    earlier = up_to(venue, first_id - 1)
     if earlier and earlier.id == first_id - 1 and scope.covers(earlier.listing):
         return _after(earlier)
-    if (own := up_to(db, first_id)) and own.id == first_id and scope.covers(own.listing):
+    if (own := up_to(venue, first_id)) and own.id == first_id and scope.covers(own.listing):
         return own.key
     return _after(earlier if shard_number(first_id - 1) == shard_number(first_id) else None)
 

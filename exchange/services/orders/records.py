@@ -154,16 +154,28 @@ def key_up_to(db: sa.Connection, low: int, high: int) -> int | None:
 
 def aliases(db: sa.Connection, row: OrderRow, limit: int) -> list[str]:
     """The last ids that replaces and cancels gave an order, oldest first."""
-    newest = ALIASES.select().filter_by(order_id=row.id).order_by(ALIASES.c.place.desc())
+    return aliases_after(db, row.id, 0, limit, is_live=row.record.order.ord_status in LIVE)
+
+
+def aliases_after(
+    db: sa.Connection, key: int, after: int, limit: int, *, is_live: bool
+) -> list[str]:
+    """As `aliases`, for those given after a place."""
+    newest = ALIASES.select().filter_by(order_id=key).order_by(ALIASES.c.place.desc())
     found: Iterable[tuple[Any, ...]] = map(tuple, db.execute(newest.limit(limit)).all())
-    if row.record.order.ord_status not in LIVE:
-        found = COLD_ALIASES.scan(db, ColdRange(row.id, row.id, backwards=True), found)
-    return [name for _, _, name in islice(found, limit)][::-1]
+    if not is_live:
+        found = COLD_ALIASES.scan(db, ColdRange(key, key, backwards=True), found)
+    return [name for _, place, name in islice(found, limit) if place > after][::-1]
 
 
 def rows(db: sa.Connection, keys: Iterable[int]) -> dict[int, OrderRow]:
     """As `load`, with their identities."""
-    found = {key: OrderRow.of(key, record) for key, record in load(db, keys).items()}
+    return identified(db, load(db, keys))
+
+
+def identified(db: sa.Connection, records: Mapping[int, StoredOrder]) -> dict[int, OrderRow]:
+    """Orders with the identities that LINKS gives them."""
+    found = {key: OrderRow.of(key, record) for key, record in records.items()}
     for link in select_in(db, LINKS, f"id,{','.join(OrderRow._fields[2:])}", found):
         found[link.id] = OrderRow._make((link.id, found[link.id].record, *link[1:]))
     return found
@@ -172,6 +184,11 @@ def rows(db: sa.Connection, keys: Iterable[int]) -> dict[int, OrderRow]:
 def save(db: sa.Connection, records: Mapping[int, StoredOrder]) -> None:
     """Insert or update orders. New ones also need their `listed` and `first_name`."""
     BLOCKS.save(db, {key: encode(key, record) for key, record in records.items()})
+    save_links(db, records)
+
+
+def save_links(db: sa.Connection, records: Mapping[int, StoredOrder]) -> None:
+    """Insert or update the rows of LINKS for those of some orders that need one."""
     links = []
     for key, record in records.items():
         if record.arrived_in or record.left_in or not record.entry_seq:

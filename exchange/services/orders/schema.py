@@ -164,6 +164,15 @@ LOST = sa.Table(
 """What forks took back. Member and account ids can be issued again, so it goes by names.
 `item` is the id of a fill, or a negative number for an order."""
 
+MOVED = sa.Table(
+    "orders_moved",
+    TABLES,
+    sa.Column("id", _KEY, primary_key=True, autoincrement=False),
+    sa.Column("data", sa.LargeBinary, nullable=False),
+)
+"""At home: the documents of the orders that came to or left a shard after its hand-over, as of
+that move. Only a store of version 3 has this table."""
+
 
 def select_in(
     db: sa.Connection, table: sa.Table, columns: str, ids: Collection[int]
@@ -298,4 +307,15 @@ def _v2(op: Operations) -> None:
     op.bulk_insert(segments, [{"name": name, "number": 0, "added": 0} for name in names])
 
 
-MIGRATIONS = [_v1, _v2]
+def _v3(op: Operations) -> None:
+    """A store of this version may lack the rows of some shards, which other stores have."""
+    op.create_table(
+        "orders_moved",
+        sa.Column("id", _KEY, primary_key=True, autoincrement=False),
+        sa.Column("data", sa.LargeBinary, nullable=False),
+    )
+
+
+MIGRATIONS = [_v1, _v2, _v3]
+DEFERRED = 1
+"""Version 3 waits until the store is split, so release 0.4.0 can open any other."""

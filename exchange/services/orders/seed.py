@@ -13,6 +13,10 @@ from exchange.services.orders.catalog import InstrumentCatalog, name_row
 from exchange.services.orders.retention import EXECUTED, UNDO, UNFILLED, raise_horizon
 from exchange.services.orders.schema import KEYS_AT_ONCE, REFERENCE, insert
 
+SKIPPED_SEQ, SNAPSHOT_SEQ, SEEDED_NS = "skipped seq", "snapshot seq", "seeded ns"
+"""Kinds of row in HORIZONS: the last event that was not read, that of the snapshot, and the
+horizon with which the store began."""
+
 
 def seed(
     db: sa.Connection, shard: int, catalog: InstrumentCatalog, engine: Engine, since_ns: int
@@ -40,6 +44,7 @@ def seed(
         ids = (records.first_name(key, record, -key) for key, record in orders.items())
         client_id_index.INDEX.add(db, client_id_index.rows_of(ids))
         after = views[-1].order.order_id
-    for kind in (UNFILLED, EXECUTED):
+    for kind in (UNFILLED, EXECUTED, SEEDED_NS):
         raise_horizon(db, shard, kind, since_ns)
-    raise_horizon(db, shard, UNDO, engine.next_event_seq - 1)
+    for kind in (UNDO, SNAPSHOT_SEQ):
+        raise_horizon(db, shard, kind, engine.next_event_seq - 1)

@@ -2,42 +2,93 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
+from functools import partial
+from typing import TYPE_CHECKING
+from weakref import WeakKeyDictionary
+
+from exchange.model.venue.findings import Finding
 from exchange.services.orders.config import Config
 from exchange.services.runtime import Context, Service
 
+if TYPE_CHECKING:
+    from exchange.services.orders.catalog import InstrumentCatalog
+    from exchange.services.orders.coverage import ShardCoverage
+    from exchange.services.runtime.state.store import Store
+
+_COVERAGE: WeakKeyDictionary[Context[Config], Iterable[ShardCoverage]] = WeakKeyDictionary()
+"""Of the running home copies, for `review`."""
+
 
 async def run(ctx: Context[Config]) -> None:
-    """Store and serve. A configured database may be shared, so one copy runs."""
-    from exchange.api.v1.order_history_service_pb2 import DESCRIPTOR
+    """Store and serve. A configured database may be shared, so one copy runs on each shard."""
     from exchange.services.orders.catalog import InstrumentCatalog
     from exchange.services.orders.cold import move_old
-    from exchange.services.orders.follower import ShardFollower
-    from exchange.services.orders.retention import keep_purging
+    from exchange.services.orders.ownership import claim
     from exchange.services.orders.rewinding import rewind_orders
-    from exchange.services.orders.schema import MIGRATIONS
-    from exchange.services.orders.servicer import OrderHistoryServicer
+    from exchange.services.orders.schema import DEFERRED, MIGRATIONS
     from exchange.services.runtime.cold.mover import ColdMover
 
     if ctx.config.database:
         await ctx.lease()
-    store = await ctx.open_store(MIGRATIONS, ctx.config.database, rewind=None)
+    store = await ctx.open_store(MIGRATIONS, ctx.config.database, rewind=None, deferred=DEFERRED)
+    await claim(store, ctx.shard_number, is_sharded=ctx.is_sharded)
     deletes = bool(ctx.config.executed_days)
     mover = await ColdMover.open(ctx, store, moves=not deletes)
-    await ctx.rewind_store(store, rewind_orders)
+    await ctx.rewind_store(store, partial(rewind_orders, owner=ctx.shard_number))
     if deletes and await mover.oldest():
         ctx.alarm(
             "retention", "orders in cold storage are never deleted; remove orders.executed_days"
         )
     catalog = InstrumentCatalog()
     await store.read(catalog.load)
-    followers = {shard.number: ShardFollower(shard, store, catalog) for shard in ctx.shards}
-    for follower in followers.values():
-        ctx.spawn(follower.run())
-    servicer = OrderHistoryServicer(ctx, store, catalog, followers)
-    await ctx.serve_grpc(DESCRIPTOR.services_by_name["OrderHistoryService"], servicer)
+    await (_serve_shard if ctx.is_shard_copy else _serve_venue)(ctx, store, catalog)
     await mover.start(move_old)
     ctx.ready()
-    await keep_purging(store, ctx.config)
+    await ctx.forever()
+
+
+async def _serve_venue(ctx: Context[Config], store: Store, catalog: InstrumentCatalog) -> None:
+    from exchange.api.v1.order_history_service_pb2 import DESCRIPTOR
+    from exchange.services.orders.coverage import ShardCoverage
+    from exchange.services.orders.servicer import OrderHistoryServicer
+    from exchange.services.orders.shared_retention import VenueRetention
+
+    shards = {shard.number: ShardCoverage(ctx, shard, store, catalog) for shard in ctx.shards}
+    for coverage in shards.values():
+        await coverage.start()
+    _COVERAGE[ctx] = shards.values()
+    ctx.cleanup.callback(_COVERAGE.pop, ctx)
+    followers = {number: coverage.follower for number, coverage in shards.items()}
+    servicer = OrderHistoryServicer(ctx, store, catalog, followers, shards)
+    await ctx.serve_grpc(DESCRIPTOR.services_by_name["OrderHistoryService"], servicer)
+    ctx.spawn(VenueRetention(ctx, store, shards).keep_purging())
+
+
+async def _serve_shard(ctx: Context[Config], store: Store, catalog: InstrumentCatalog) -> None:
+    from exchange.api.v1.order_history_service_pb2 import DESCRIPTOR
+    from exchange.services.orders.shard_servicer import HomeOnlyServicer, OrderShardServicer
+
+    servicer, apis = OrderShardServicer(ctx, store, catalog), DESCRIPTOR.services_by_name
+    ctx.spawn(servicer.follow())
+    await ctx.serve_grpc(
+        apis["OrderShardService"], servicer, apis["OrderHistoryService"], HomeOnlyServicer()
+    )
+    ctx.spawn(servicer.keep_purging())
+
+
+def review(ctx: Context[Config]) -> Iterator[Finding]:
+    """The shards whose copy runs, but cannot take over."""
+    for coverage in _COVERAGE.get(ctx, ()):
+        if coverage.obstacle:
+            name = coverage.shard.name
+            yield Finding(
+                "services",
+                f"the home shard still stores the orders of {name}, in place of the copy there: "
+                f"{coverage.obstacle}",
+                f"in the services.toml of {name}, set grpc_listen.orders, and `database` and "
+                "[cold_storage] if the home shard has them",
+            )
 
 
 SERVICE = Service(
@@ -46,7 +97,9 @@ SERVICE = Service(
     summary="history of orders, fills and trades",
     default=True,
     spans=True,
+    splits=True,
     rebuilds=True,
+    review=review,
     extra="sql",
     needs=("sqlalchemy", "alembic"),
     schema="exchange.services.orders.schema",

@@ -6,7 +6,7 @@ has it. A *fill* is one side of such an event: its id is twice the place, plus o
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from struct import Struct
 from typing import NamedTuple, cast
@@ -99,9 +99,17 @@ def up_to(db: sa.Connection, trade_id: int) -> StoredTrade | None:
 
 def revisions(db: sa.Connection, rows: Iterable[StoredTrade]) -> Mapping[int, Revision]:
     """The last bust or correction of each of these trades that has one, by trade id."""
-    ids = {row.event.trade_id for row in rows}
-    places = db.scalars(sa.select(REVISIONS.c.place).where(REVISIONS.c.trade_id.in_(ids))).all()
-    found = (row.event for _, row in sorted(load(db, places).items()))
+    return last_revisions(load(db, revision_places(db, {row.event.trade_id for row in rows})))
+
+
+def revision_places(db: sa.Connection, trade_ids: Collection[int]) -> Sequence[int]:
+    """The places of the busts and corrections of some trades."""
+    return db.scalars(sa.select(REVISIONS.c.place).where(REVISIONS.c.trade_id.in_(trade_ids))).all()
+
+
+def last_revisions(by_place: Mapping[int, StoredTrade]) -> Mapping[int, Revision]:
+    """The last of some busts and corrections for each trade id."""
+    found = (row.event for _, row in sorted(by_place.items()))
     return {event.trade_id: cast("Revision", event) for event in found}
 
 

@@ -283,10 +283,12 @@ class Context(Clients, Generic[C]):
         *,
         timeout_s: float | None = None,
         rewind: Rewinder | Literal["start over"] | None = "start over",
+        deferred: int = 0,
     ) -> Store:
         """The service's migrated SQL database; SQLite in `data_dir` unless a URL is given.
 
         `rewind` takes it back after a fork or for a rebuild. With None, call `rewind_store`.
+        `deferred` is as for `Store.migrate`.
         """
         from exchange.services.runtime.state.shared_notices import keep_sharing
         from exchange.services.runtime.state.store import Store, sqlite_url
@@ -301,7 +303,7 @@ class Context(Clients, Generic[C]):
         )
         store.on_failure = self.fail
         self.cleanup.push_async_callback(store.close)
-        await store.migrate(migrations)
+        await store.migrate(migrations, deferred=deferred)
         await self._count_commits(store)
         if store.is_shared:
             self.spawn(keep_sharing(store, self.notices, self._noticed))

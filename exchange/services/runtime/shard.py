@@ -317,10 +317,23 @@ class Shard(Clients):
 
     def stored(self, position: Position | int) -> None:
         """Report that results up to here are durable. Retention keeps the later events."""
+        self._reporter().seq = position if isinstance(position, int) else position.seq
+
+    def pause_reports(self, *, is_paused: bool = True) -> None:
+        """Leave the position that retention respects to another copy of the service.
+
+        A further shard then also reports the service as absent unless a copy runs there.
+        """
+        self._reporter().is_paused = is_paused
+        if self.number:
+            others = [name for name in self._link.covering if name != self._service]
+            self._link.covering = others if is_paused else [*others, self._service]
+
+    def _reporter(self) -> PositionReporter:
         if self._consumer is None:
             self._consumer = PositionReporter(self._service, self.client, self.directory.records)
             self._spawn(self._consumer.keep_reporting())
-        self._consumer.seq = position if isinstance(position, int) else position.seq
+        return self._consumer
 
 
 def _is_lost(position: Position, error: SeqNotAvailableError) -> bool:

@@ -17,11 +17,12 @@ STEP_EVENTS = 1000
 class PositionReporter:
     """Reports a service's position in the event stream, so that nodes do not prune past it.
 
-    `seq` is the last event whose results are durable.
+    `seq` is the last event whose results are durable. It reports nothing while `is_paused`.
     """
 
     def __init__(self, name: str, client: AsyncClient, records: Records) -> None:
         self.seq = 0
+        self.is_paused = False
         self._name, self._client, self._records = name, client, records
 
     async def keep_reporting(self) -> None:
@@ -29,7 +30,8 @@ class PositionReporter:
         problem = ""
         while True:
             known = self._records.decoded_or(CONSUMERS, self._name, int, -STEP_EVENTS)
-            if known is None or not known <= self.seq < known + STEP_EVENTS:
+            is_due = known is None or not known <= self.seq < known + STEP_EVENTS
+            if is_due and not self.is_paused:
                 try:
                     await self._client.put_record(CONSUMERS, self._name, b"%d" % self.seq)
                 except ClientError as error:

@@ -27,6 +27,7 @@ from exchange.services.runtime.ipc.directory_lock import directory_id
 
 NAME = "orders"
 FRESH_S = 1.0
+HOME_ONLY = "only the home shard has the order history; leave out --shard"
 NOT_RUNNING = (
     "this needs the orders service, which is not running; start `exchange service run orders`"
 )

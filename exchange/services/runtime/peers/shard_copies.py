@@ -8,6 +8,8 @@ from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 from exchange.client import UnavailableError
 from exchange.client.calls.service import SERVICE_NOT_RUNNING, Api
 from exchange.client.errors import Fault
+from exchange.config.address import is_loopback
+from exchange.files.hosts import this_host
 from exchange.services.runtime.shard import Shard
 
 FRESH_S = 1.0
@@ -46,6 +48,8 @@ class ShardCopy:
         listed = await self.statuses()
         if not (endpoints := self._endpoints()):
             state = listed[0].state if listed else "not running"
+            if any(one.state == "running" for one in listed):
+                state = f"out of reach; give it an address in grpc_listen.{self._service}"
             message = f"the {self._service} service of shard {self._shard.name} is {state}"
             raise UnavailableError(Fault("UNAVAILABLE", SERVICE_NOT_RUNNING, message))
         client = self._shard.client.redirected(endpoints, self._service)
@@ -53,5 +57,10 @@ class ShardCopy:
         return client.api(stub)
 
     def _endpoints(self) -> list[str]:
-        running = (one for one in self._listed if one.state == "running")
-        return [one.endpoints["grpc"] for one in running if "grpc" in one.endpoints]
+        """A loopback address of another host would lead to some other process here."""
+        return [
+            endpoint
+            for one in self._listed
+            if one.state == "running" and (endpoint := one.endpoints.get("grpc"))
+            if one.host == this_host() or not is_loopback(endpoint.rpartition(":")[0].strip("[]"))
+        ]

@@ -32,6 +32,20 @@ def check_rebuildable(name: str) -> None:
         )
 
 
+async def rebuild_everywhere(
+    client: AsyncClient, name: str, on_progress: Callable[[int, int], None]
+) -> list[ServiceStatus]:
+    """As `rebuild_service`, after the copies on the other shards if the service has any."""
+    rebuilt: list[ServiceStatus] = []
+    if load_service(name).splits and client.is_routed:
+        await client.refresh_shards()
+        for shard_name in list(client.shard_directory.shards)[1:]:
+            shard = await client.shard(shard_name)
+            if any(one.name == name for one in await shard.services()):
+                rebuilt += await rebuild_service(shard, name, on_progress)
+    return [*await rebuild_service(client, name, on_progress), *rebuilt]
+
+
 async def rebuild_service(
     client: AsyncClient, name: str, on_progress: Callable[[int, int], None]
 ) -> list[ServiceStatus]:

@@ -120,13 +120,16 @@ class Store:
         since = self._writing_since
         return 0.0 if since is None else time.monotonic() - since
 
-    async def migrate(self, migrations: Sequence[Migration]) -> None:
-        """Apply the migrations that the database lacks, all or none, and load the position."""
+    async def migrate(self, migrations: Sequence[Migration], *, deferred: int = 0) -> None:
+        """Apply the migrations that the database lacks, all or none, and load the position.
+
+        The last `deferred` ones wait for `upgrade`, and until then older releases can open it.
+        """
 
         def run() -> dict[int, Position]:
             with self.engine.begin() as db:
                 self.allow(db, MIGRATION_TIMEOUTS)
-                return self._migrate(db, migrations)
+                return self._migrate(db, migrations, deferred)
 
         try:
             self.positions = await asyncio.get_running_loop().run_in_executor(self._writer, run)
@@ -139,6 +142,14 @@ class Store:
                 ) from error
             url = self.engine.url.set(query={})
             raise CannotOpenStore(f"cannot open {url}: {short_cause(error.orig)}") from error
+
+    def upgrade(self, db: sa.Connection, migrations: Sequence[Migration]) -> None:
+        """Apply the migrations that the database lacks, as part of a transaction."""
+        own = STATE.c.service == self.name
+        version = db.execute(sa.select(STATE.c.schema_version).where(own)).scalar_one()
+        for migration in migrations[version:]:
+            migration(Operations(MigrationContext.configure(db)))
+        db.execute(STATE.update().where(own).values(schema_version=max(version, len(migrations))))
 
     async def extend(self, additions: Sequence[Migration]) -> None:
         """Apply steps that older releases may ignore. They leave the store's version alone."""
@@ -314,6 +325,10 @@ class Store:
         await self.note_gap(shard, position.seq)
         await self.write(lambda _: None, position={shard: position})
 
+    def stored_mark(self, db: sa.Connection, key: str) -> int:
+        """One of the `marks` as the database has it now, where another process may have set it."""
+        return db.scalar(sa.select(STATE.c.seq).filter_by(service=f"{self.name}!{key}")) or 0
+
     def save_mark(self, db: sa.Connection, key: str, value: int) -> None:
         """Set one of the `marks`; 0 removes it."""
         db.execute(STATE.delete().filter_by(service=f"{self.name}!{key}"))
@@ -404,7 +419,9 @@ class Store:
         if not db.execute(_MOVE, own | position._asdict()).rowcount:
             raise PassingFault(f"another copy of {self.name} writes to {self.engine.url}")
 
-    def _migrate(self, db: sa.Connection, migrations: Sequence[Migration]) -> dict[int, Position]:
+    def _migrate(
+        self, db: sa.Connection, migrations: Sequence[Migration], deferred: int
+    ) -> dict[int, Position]:
         prepare_database(db)
         own, positions = STATE.c.service == self.name, {}
         for shard in self.positions:
@@ -418,9 +435,7 @@ class Store:
         if state.schema_version:
             what = f"the {self.name} store {self.engine.url}"
             check_format(what, state.schema_version, len(migrations))
-        for migration in migrations[state.schema_version :]:
-            migration(Operations(MigrationContext.configure(db)))
-        db.execute(STATE.update().where(own).values(schema_version=len(migrations)))
+        self.upgrade(db, migrations[: len(migrations) - deferred])
         return positions
 
 
