@@ -9,20 +9,22 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class SubscribeEventsRequest(_message.Message):
-    __slots__ = ("after_seq", "after_ts_ns", "kinds", "linger_ms", "quiet_ms", "awaited_seq")
+    __slots__ = ("after_seq", "after_ts_ns", "kinds", "linger_ms", "quiet_ms", "awaited_seq", "event_kinds")
     AFTER_SEQ_FIELD_NUMBER: _ClassVar[int]
     AFTER_TS_NS_FIELD_NUMBER: _ClassVar[int]
     KINDS_FIELD_NUMBER: _ClassVar[int]
     LINGER_MS_FIELD_NUMBER: _ClassVar[int]
     QUIET_MS_FIELD_NUMBER: _ClassVar[int]
     AWAITED_SEQ_FIELD_NUMBER: _ClassVar[int]
+    EVENT_KINDS_FIELD_NUMBER: _ClassVar[int]
     after_seq: int
     after_ts_ns: int
     kinds: _containers.RepeatedScalarFieldContainer[int]
     linger_ms: int
     quiet_ms: int
     awaited_seq: int
-    def __init__(self, after_seq: _Optional[int] = ..., after_ts_ns: _Optional[int] = ..., kinds: _Optional[_Iterable[int]] = ..., linger_ms: _Optional[int] = ..., quiet_ms: _Optional[int] = ..., awaited_seq: _Optional[int] = ...) -> None: ...
+    event_kinds: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, after_seq: _Optional[int] = ..., after_ts_ns: _Optional[int] = ..., kinds: _Optional[_Iterable[int]] = ..., linger_ms: _Optional[int] = ..., quiet_ms: _Optional[int] = ..., awaited_seq: _Optional[int] = ..., event_kinds: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class SubscribeEventsResponse(_message.Message):
     __slots__ = ("header", "seq", "ts_ns", "batches", "fragment", "heartbeat")

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_filter import numbers_of
 from exchange.model.batches.event_scan import Kinds
 
 
@@ -21,7 +22,7 @@ class Position(NamedTuple):
 
 
 class Page(NamedTuple):
-    """A page of the event stream: whole batches in log order, and the position after them."""
+    """A page of the event stream: batches in log order, and the position after them."""
 
     batches: list[EventBatch]
     position: Position
@@ -30,16 +31,24 @@ class Page(NamedTuple):
 class EventCursor:
     """A reader's cursor in the event stream. It reassembles pages and survives reconnects.
 
+    `kinds` selects batches. With `only`, a node may leave their events of other kinds out.
+
     Attributes:
         awaited_seq: somebody waits for the events up to this one.
         on_hurry: called when `awaited_seq` has moved beyond the position.
     """
 
     def __init__(
-        self, after: Position | int, kinds: Kinds | None, linger_ms: int, quiet_ms: int = 0
+        self,
+        after: Position | int,
+        kinds: Kinds | None,
+        linger_ms: int,
+        quiet_ms: int = 0,
+        *,
+        only: Kinds | None = None,
     ) -> None:
         self.position = Position(after) if isinstance(after, int) else after
-        self._kinds = [kind for kind, flag in enumerate(kinds.flags) if flag] if kinds else []
+        self._kinds, self._event_kinds = numbers_of(kinds), numbers_of(only)
         self._linger_ms, self._quiet_ms = linger_ms, quiet_ms
         self.awaited_seq = 0
         self.on_hurry: Callable[[], None] | None = None
@@ -64,6 +73,7 @@ class EventCursor:
             after_seq=seq,
             after_ts_ns=ts_ns,
             kinds=self._kinds,
+            event_kinds=self._event_kinds,
             linger_ms=self._linger_ms,
             quiet_ms=self._quiet_ms,
             awaited_seq=self.awaited_seq,

@@ -34,6 +34,10 @@ The two envelopes and the record header inside them; the records themselves are 
 
 **Event record**: u16 length (of the whole record), u8 kind, u8 version, u32 command_no (position in
 the entry of the command that caused it, or COMMAND_NO_TIMER), then the content.
+
+**Filtered batch** (sent to a reader that asks for some kinds of event, and never stored): the same
+with format FILTERED_FORMAT. Each run of omitted events is one gap record: u16 8, u8 0, u8 0, u32
+number of events. `count` includes them.
 """
 
 from __future__ import annotations
@@ -54,6 +58,7 @@ from exchange.model.wire.records import COMMAND_KIND, COMMANDS, EVENT_KIND, EVEN
 
 ENTRY_FORMAT = 1
 BATCH_FORMAT = 1
+FILTERED_FORMAT = 0xFF02
 COMMAND_NO_TIMER = 0xFFFF_FFFF
 """`command_no` of events that a due timer caused, before the first command of the entry."""
 
@@ -71,6 +76,7 @@ _RECORD_HEAD = struct.Struct("<HBBI")
 ENTRY_HEAD_SIZE = _ENTRY_HEAD.size
 BATCH_HEAD_SIZE = _BATCH_HEAD.size
 RECORD_HEAD_SIZE = _RECORD_HEAD.size
+_FILTERED_MARK = FILTERED_FORMAT.to_bytes(2, "little")
 _EXTENDED_SINCE = {kind: row.extended_since for kind, row in COMMANDS.items()}
 _INNER_AT = {kind: row.inner_at for kind, row in COMMANDS.items()}
 
@@ -236,6 +242,22 @@ def encode_batch(
     return _BATCH_HEAD.pack(*head) + body
 
 
+def filter_batch(batch: bytes, kinds: bytes) -> bytes:
+    """The filtered batch with the events of the kinds flagged in `kinds`. Raises CodecError."""
+    head = decode_batch_head(batch)
+    next_seq, records = head.first_seq, list[bytes]()
+    for seq, kind, _, start, end in _numbered(batch, head):
+        if kinds[kind]:
+            records += _gap(seq - next_seq), batch[start - RECORD_HEAD_SIZE : end]
+            next_seq = seq + 1
+    body = b"".join(records) + _gap(head.last_seq + 1 - next_seq)
+    return _BATCH_HEAD.pack(FILTERED_FORMAT, *head, len(body), 0) + body
+
+
+def _gap(count: int) -> bytes:
+    return _RECORD_HEAD.pack(RECORD_HEAD_SIZE, 0, 0, count) if count else b""
+
+
 def join_batches(batches: Sequence[bytes]) -> bytes:
     """The events of consecutive batches as one batch, with the index and time of the last."""
     first_seq, last = decode_batch_head(batches[0]).first_seq, decode_batch_head(batches[-1])
@@ -276,7 +298,11 @@ def decode_batch_head(batch: bytes) -> BatchHead:
     if len(batch) < BATCH_HEAD_SIZE:
         raise CodecError(f"event batch of {len(batch)} bytes is shorter than its head")
     form, status, count, index, ts_ns, first_seq, length, spare = _BATCH_HEAD.unpack_from(batch)
-    if form != BATCH_FORMAT or spare or not is_number_of(BatchStatus, status):
+    if (
+        form not in (BATCH_FORMAT, FILTERED_FORMAT)
+        or spare
+        or not is_number_of(BatchStatus, status)
+    ):
         raise CodecError(f"event batch of entry {index}: format {form} is not {BATCH_FORMAT}")
     if length != len(batch) - BATCH_HEAD_SIZE:
         raise CodecError(f"event batch of entry {index}: its length does not hold")
@@ -286,21 +312,30 @@ def decode_batch_head(batch: bytes) -> BatchHead:
 def decode_batch(batch: bytes) -> tuple[BatchHead, list[EventRecord]]:
     """The head and all events of a batch, in order; CodecError if anything does not hold."""
     head = decode_batch_head(batch)
-    events: list[EventRecord] = []
-    seq = head.first_seq
-    for kind, version, command_no, start, end in _split(batch, BATCH_HEAD_SIZE):
-        layout = EVENTS.get(kind)
-        if layout is None or version != RECORD_VERSION:
-            raise CodecError(f"unknown event kind {kind} version {version}")
-        events.append(EventRecord(seq, command_no, layout.decode(batch, start, end)))
-        seq += 1
-    if len(events) != head.event_count:
-        raise CodecError(f"batch holds {len(events)} events, its head says {head.event_count}")
+    events = [
+        EventRecord(seq, command_no, EVENTS[kind].decode(batch, start, end))
+        for seq, kind, command_no, start, end in _numbered(batch, head)
+    ]
     return head, events
 
 
+def _numbered(batch: bytes, head: BatchHead) -> Iterator[tuple[int, int, int, int, int]]:
+    """Walk a batch's events: seq, kind, command_no, content start, content end."""
+    seq = head.first_seq
+    for kind, version, command_no, start, end in _split(batch, BATCH_HEAD_SIZE):
+        if kind in EVENTS and version == RECORD_VERSION:
+            yield seq, kind, command_no, start, end
+            seq += 1
+        elif (kind, version, start) == (0, 0, end) and batch.startswith(_FILTERED_MARK):
+            seq += command_no
+        else:
+            raise CodecError(f"unknown event kind {kind} version {version}")
+    if (count := seq - head.first_seq) != head.event_count:
+        raise CodecError(f"batch holds {count} events, its head says {head.event_count}")
+
+
 def event_kinds(batch: bytes) -> int:
-    """The kinds of a batch's events, one bit each; 0 for an unknown kind or a wrong count."""
+    """The kinds of a batch's events, one bit each; 0 for an unknown kind, gap or wrong count."""
     unseen = decode_batch_head(batch).event_count
     kinds = 0
     for kind, version, _, _, _ in _split(batch, BATCH_HEAD_SIZE):

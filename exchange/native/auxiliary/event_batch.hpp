@@ -9,6 +9,9 @@ namespace lockstep {
 
 inline constexpr size_t kBatchHead = 40;
 inline constexpr size_t kRecordHead = 8;
+// The formats of a batch, and the first four bytes of a filtered batch's gap record. codec.py defines them.
+inline constexpr uint16_t kWholeBatch = 1, kFilteredBatch = 0xFF02;
+inline constexpr uint32_t kGapMark = kRecordHead;
 
 // The head of one event in a batch, and the offsets of its content.
 struct Record {
@@ -30,14 +33,22 @@ class Batch {
     return size_ >= kBatchHead && some(at, load<uint64_t>(24), SIZE_MAX, visit);
   }
   // The same for up to `count` records from the one at `at` on, which has `seq`; moves `at` on.
+  // A filtered batch can only be read to its end.
   template <class Visit>
   bool some(size_t& at, uint64_t seq, size_t count, Visit&& visit) const {
-    if (size_ < kBatchHead || load<uint16_t>(0) != 1 || load<uint32_t>(32) != size_ - kBatchHead) return false;
+    if (size_ < kBatchHead || load<uint32_t>(32) != size_ - kBatchHead) return false;
+    const bool is_filtered = load<uint16_t>(0) == kFilteredBatch && count == SIZE_MAX;
+    if (load<uint16_t>(0) != kWholeBatch && !is_filtered) return false;
     for (; at < size_ && count; --count) {
       if (size_ - at < kRecordHead) return false;
       prefetch_ahead(data_ + at);
       size_t length = load<uint16_t>(at);
-      if (length < kRecordHead || length > size_ - at || data_[at + 3] != 1) return false;
+      if (length < kRecordHead || length > size_ - at || data_[at + 3] != 1) {
+        if (!is_filtered || load<uint32_t>(at) != kGapMark) return false;
+        seq += load<uint32_t>(at + 4);
+        at += kRecordHead;
+        continue;
+      }
       if (!visit(Record{data_[at + 2], load<uint32_t>(at + 4), seq, at + kRecordHead, at + length})) return false;
       at += length;
       ++seq;

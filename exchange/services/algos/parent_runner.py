@@ -36,6 +36,7 @@ from exchange.services.algos.venues.holds import AccountHolds
 from exchange.services.algos.venues.markets import RoutedMarkets
 from exchange.services.algos.venues.retries import persist
 from exchange.services.runtime import Context, Principal, Shard
+from exchange.services.runtime.cluster.reference_data import QUIET_MS
 from exchange.services.runtime.cluster.venue_directory import local_id
 
 FINISHED_KEPT = 2000
@@ -271,7 +272,9 @@ class ParentOrderRunner:
             after = fork.fork_seq
         while True:
             try:
-                async for page in shard.events(after, kinds=kinds, linger_ms=100):
+                async for page in shard.events(
+                    after, kinds=kinds, linger_ms=100, quiet_ms=QUIET_MS
+                ):
                     for batch in page.batches:
                         for record in batch.of_kinds(kinds):
                             self._on_event(shard, batch.head.last_seq, record.event)

@@ -36,7 +36,7 @@ from exchange.services.clearing.accounting.opening import open_ledger
 from exchange.services.clearing.books import engine_balances, late_payments
 from exchange.services.clearing.books.history import ClearingHistory
 from exchange.services.clearing.books.open_state import ClearingBooks
-from exchange.services.clearing.fold import KINDS, fold, follow_edition
+from exchange.services.clearing.fold import KINDS, READ_KINDS, fold, follow_edition
 from exchange.services.clearing.stated_method import was_stated
 from exchange.services.runtime import Context, Position, Shard
 from exchange.services.runtime.folding.merge_order import MergeOrder
@@ -373,6 +373,7 @@ class Bookkeeper:
             self._required,
             order=order,
             limit=self._limit_of_merge,
+            only=READ_KINDS,
         )
         async for page in pages:
             self._backlog += page.batches

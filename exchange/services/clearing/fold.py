@@ -129,6 +129,8 @@ _OTHERS = (
     WithdrawalHoldChanged,
 )
 KINDS = kinds_of(ev.Trade, *_OTHERS)
+READ_KINDS = kinds_of(ev.Trade, risk.TradeFees, ObligationChanged, *_OTHERS)
+"""All that the books read in a batch with one of KINDS. The nodes leave the rest out."""
 _OTHERS_MASK = kinds_of(*_OTHERS).mask
 _MASK_BEFORE_RULES_12 = kinds_of(ev.Trade, *(x for x in _OTHERS if x is not LeverageChanged)).mask
 _FEES = kinds_of(risk.TradeFees)

@@ -54,6 +54,7 @@ from exchange.services.funding.schema import MIGRATIONS, PAYMENTS, TABLES
 from exchange.services.runtime import Context, Position
 from exchange.services.runtime.cluster.connections import PRIMARY
 from exchange.services.runtime.cluster.consumer import STEP_EVENTS
+from exchange.services.runtime.cluster.reference_data import QUIET_MS
 from exchange.services.runtime.personal_data import protect
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import StoreWentBack
@@ -152,6 +153,7 @@ class PaymentBooks:
         await self.ctx.home.sync()
         log_seq = self.ctx.home.directory_position.seq
         entries_version = self.ctx.records.version(POSTINGS, ENTRIES)
+        self.ctx.home.hurry_to(log_seq)
         async with self._seq_advanced:
             await self._seq_advanced.wait_for(
                 lambda: self._applied_seq >= log_seq or not self.in_use.is_set()
@@ -315,7 +317,10 @@ class PaymentBooks:
         saved_at = time.monotonic()
         self._applied_seq = start.seq
         ctx.stored(start)
-        async for page in ctx.events(start, kinds=KINDS, linger_ms=LINGER_MS, prefer=PRIMARY):
+        pages = ctx.events(
+            start, kinds=KINDS, only=KINDS, linger_ms=LINGER_MS, quiet_ms=QUIET_MS, prefer=PRIMARY
+        )
+        async for page in pages:
             steps = list(steps_of(ctx, page))
             is_far_behind = page.position.seq >= self.store.position.seq + STEP_EVENTS
             if steps or (is_far_behind and time.monotonic() > saved_at + SAVE_S):

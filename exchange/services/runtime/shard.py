@@ -22,6 +22,7 @@ from exchange.client.feeds.events import EventCursor, Page, Position
 from exchange.engine.port import Engine
 from exchange.feeds.refdata.directory import DIRECTORY_KINDS
 from exchange.model.batches.batch import runs_of
+from exchange.model.batches.event_filter import kinds_numbered, numbers_of
 from exchange.model.batches.event_scan import Kinds
 from exchange.model.store.histories import Fork, fork_of
 from exchange.model.store.shards import id_base
@@ -226,9 +227,17 @@ class Shard(Clients):
     async def hurry(self) -> int:
         """The primary's newest event. The service's `events` get there without lingering."""
         seq: int = (await self.client.status()).last_seq
+        self.hurry_to(seq)
+        return seq
+
+    def hurry_to(self, seq: int) -> None:
+        """Have the service's `events` get to an event without lingering."""
         for cursor in self._progress:
             cursor.hurry(seq)
-        return seq
+
+    async def reach(self, seq: int) -> None:
+        """Wait until `directory` has an event. A fork before it restarts the service instead."""
+        await self._reference.hurry_to(seq)
 
     async def snapshot(self) -> tuple[Engine, Position]:
         """An engine in the market's current state, and the position to pass to `events`."""
@@ -243,6 +252,8 @@ class Shard(Clients):
         kinds: Kinds | None = None,
         linger_ms: int = 0,
         prefer: str = STANDBY,
+        only: Kinds | None = None,
+        quiet_ms: int = 0,
     ) -> AsyncGenerator[Page, None]:
         """Every batch after a position, once and in order, through failovers and outages.
 
@@ -254,12 +265,17 @@ class Shard(Clients):
             kinds: skip batches without an event of these kinds.
             linger_ms: collect for this long between pages, which saves CPU. See `hurry`.
             prefer: read from a node in this role (primary, standby, dr) if there is one.
+            only: all kinds that the reader looks at. Other events may be missing from a batch.
+            quiet_ms: with `kinds`, the least time before a page without batches. See `hurry`.
 
         Raises:
             SeqNotAvailableError: the next events are pruned, and in neither place.
             Diverged: the position is of a lost tail. The runtime then restarts the service.
         """
-        cursor, reference = EventCursor(after, kinds, linger_ms), self._reference
+        if only:
+            only = kinds_numbered(numbers_of(only, kinds, DIRECTORY_KINDS))
+        cursor = EventCursor(after, kinds, linger_ms, quiet_ms, only=only)
+        reference = self._reference
         self._progress[cursor] = cursor.position.seq
         try:
             async with aclosing(self._pages(cursor, kinds, linger_ms, prefer)) as pages:

@@ -41,6 +41,7 @@ SOURCE = {
     "apply": "engine",
     "restore": "engine",
     "request": "request",
+    "filter": "filter",
     "fix": "fix",
     "link": "link",
     "ouch": "ouch",
@@ -149,6 +150,13 @@ def _snapshots() -> Iterator[bytes]:
                 yield engine.snapshot()
 
 
+def _batches() -> Iterator[bytes]:
+    chance = random.Random(1)
+    for path in sorted(SESSIONS.glob("*.log")):
+        batches = map(build_engine(REFERENCE).apply, read_log(path)[:20])
+        yield from (chance.randbytes(32) + raw for raw in batches if len(raw) < INPUT_BYTES_MAX)
+
+
 def _messages() -> Iterator[bytes]:
     chance = random.Random(1)
     for _ in range(200):
@@ -200,6 +208,7 @@ _SEEDS: dict[str, Callable[[], Iterator[bytes]]] = {
     "apply": _sessions,
     "restore": _snapshots,
     "request": _messages,
+    "filter": _batches,
     "fix": _fix_inputs,
     "link": _link_inputs,
     "ouch": _ouch_inputs,

@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "columns.hpp"
+#include "event_filter.hpp"
 #include "excerpts.hpp"
 #include "index_rows.hpp"
 #include "levels.hpp"
@@ -32,6 +33,17 @@ Ref select(std::string_view raw, std::string_view wanted) {
     return true;
   });
   return fine ? std::move(list) : none();
+}
+
+Ref filtered(py::Views batches, std::string_view wanted) {
+  if (wanted.size() != 256) py::raise(PyExc_ValueError, "the wanted kinds are 256 bytes, one a kind");
+  Ref list = py::list();
+  std::string one;
+  for (std::string_view raw : batches) {
+    if (!filter_events(raw, wanted, one)) return none();
+    py::append(list, py::bytes(one));
+  }
+  return list;
 }
 
 Ref order_marks(std::string_view raw) {
@@ -228,6 +240,7 @@ PyMethodDef functions[] = {
     py::def<index_rows>("index_rows", "The event index's records for a run of batches."),
     py::def<order_marks>("order_marks", "Where orders begin and end, by page of ids."),
     py::def<select>("select", "Where records of the wanted kinds stand."),
+    py::def<filtered>("filtered", "Each batch with only the events of the wanted kinds."),
     py::def<excerpts>("excerpts", "Records of a stretch by whose they are, and its end."),
     py::def<kinds>("kinds", "The kinds of event in a batch, one bit a kind."),
     py::def<overview>("overview", "What the feeds ask of every batch, at once."),

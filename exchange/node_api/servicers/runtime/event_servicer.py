@@ -11,6 +11,8 @@ from exchange.api.v1 import runtime_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.readers.event_feed import EventReader
 from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.event_filter import filtered, kinds_numbered
+from exchange.model.batches.event_scan import Kinds
 from exchange.rpc.access.access_log import AccessLog, numbers_in
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -64,6 +66,7 @@ class EventServicer:
         """All batches after a position, at the reader's pace."""
         _check(request)
         core, mask = self._core, sum(1 << kind for kind in set(request.kinds))
+        only = kinds_numbered(request.event_kinds) if request.event_kinds else None
         seq, ts_ns = request.after_seq, request.after_ts_ns
         with core.feeds.events.subscribe() as reader:
             await self._check_start(reader, seq, ts_ns)
@@ -74,7 +77,7 @@ class EventServicer:
                 if seq < (newest := core.last_seq):
                     async with core.feeds.read_scheduler.slice() as end:
                         batches = self._read(seq, mask, end)
-                        messages = self._messages(batches, mask, seq, ts_ns)
+                        messages = self._messages(batches, mask, only, seq, ts_ns)
                     seq, ts_ns = messages[-1].seq, messages[-1].ts_ns
                     if quiet_s > 0 and not messages[-1].batches:
                         continue
@@ -97,7 +100,7 @@ class EventServicer:
                     await reader.pause(linger_ms / 1000)
             # What a pause has held back: the log may be pruned before this node serves again.
             if held := core.feeds.history.unwritten_from(seq + 1, PAGE_BYTES):
-                for message in self._messages(held, mask, seq, ts_ns):
+                for message in self._messages(held, mask, only, seq, ts_ns):
                     yield message
             elif seq > sent_seq:
                 yield self._message(seq, ts_ns)
@@ -181,22 +184,23 @@ class EventServicer:
         return batches
 
     def _messages(
-        self, batches: list[EventBatch], mask: int, seq: int, ts_ns: int
+        self, batches: list[EventBatch], mask: int, only: Kinds | None, seq: int, ts_ns: int
     ) -> list[pb.SubscribeEventsResponse]:
-        wanted = [batch.raw for batch in batches if not mask or batch.kinds & mask]
+        chosen = [batch for batch in batches if batch.kinds & mask] if mask else batches
+        wanted = filtered(chosen, only) if only else [batch.raw for batch in chosen]
         if max(map(len, wanted), default=0) > FRAGMENT_BYTES:
-            return self._fragmented(batches, mask, seq, ts_ns)
+            return self._fragmented(batches, dict(zip(chosen, wanted, strict=True)), seq, ts_ns)
         message = self._message(batches[-1].head.last_seq, batches[-1].head.ts_ns)
         message.batches.extend(wanted)
         return [message]
 
     def _fragmented(
-        self, batches: list[EventBatch], mask: int, seq: int, ts_ns: int
+        self, batches: list[EventBatch], wanted: dict[EventBatch, bytes], seq: int, ts_ns: int
     ) -> list[pb.SubscribeEventsResponse]:
         messages = [page := self._message(seq, ts_ns)]
         for batch in batches:
-            if not mask or batch.kinds & mask:
-                messages += self._append(page, batch.raw)
+            if batch in wanted:
+                messages += self._append(page, wanted[batch])
                 page = messages[-1]
             page.seq, page.ts_ns = batch.head.last_seq, batch.head.ts_ns
         return messages
@@ -224,5 +228,6 @@ def _check(request: pb.SubscribeEventsRequest) -> None:
     for name in ("linger_ms", "quiet_ms"):
         if (pause_ms := getattr(request, name)) > LINGER_MS_MAX:
             raise invalid(name, f"{pause_ms} is above {LINGER_MS_MAX}")
-    if max(request.kinds, default=0) > KIND_MAX:
-        raise invalid("kinds", f"{max(request.kinds)} is above {KIND_MAX}")
+    for name in ("kinds", "event_kinds"):
+        if (kind := max(getattr(request, name), default=0)) > KIND_MAX:
+            raise invalid(name, f"{kind} is above {KIND_MAX}")

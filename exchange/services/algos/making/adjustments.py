@@ -20,6 +20,7 @@ from exchange.services.algos.making.quoter import Quoter
 from exchange.services.algos.venues.retries import POLL_S
 from exchange.services.runtime import Shard
 from exchange.services.runtime.cluster.connections import PRIMARY
+from exchange.services.runtime.cluster.reference_data import QUIET_MS
 from exchange.services.runtime.cluster.venue_directory import local_id
 
 _KINDS = kinds_of(
@@ -52,7 +53,8 @@ class MakerAdjustments:
 
     async def follow(self, after: int) -> None:
         """Apply later events until cancelled. A symbol's move changes nobody's position."""
-        async for page in self._shard.events(after, kinds=_KINDS, prefer=PRIMARY):
+        pages = self._shard.events(after, kinds=_KINDS, quiet_ms=QUIET_MS, prefer=PRIMARY)
+        async for page in pages:
             for batch in page.batches:
                 moves = {
                     command_no

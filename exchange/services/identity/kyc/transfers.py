@@ -37,6 +37,7 @@ from exchange.services.identity.schema import ALERTS, TRANSFERS
 from exchange.services.identity.sign_in.changes import CredentialChanges
 from exchange.services.runtime import Context, Page, Position, Shard
 from exchange.services.runtime.cluster.consumer import STEP_EVENTS
+from exchange.services.runtime.cluster.reference_data import QUIET_MS
 from exchange.services.runtime.state.store import Store
 
 CASH = kinds_of(CashAdjusted)
@@ -71,7 +72,10 @@ async def _monitor(ctx: Context[Config], shard: Shard, store: Store, outbox: Out
     while True:
         shard.stored(stored[number])
         try:
-            async for page in shard.events(stored[number], kinds=kinds, linger_ms=LINGER_MS):
+            pages = shard.events(
+                stored[number], kinds=kinds, linger_ms=LINGER_MS, quiet_ms=QUIET_MS
+            )
+            async for page in pages:
                 for batch in page.batches:
                     await report_margin_calls(ctx, shard, outbox, batch)
                     await report_debits(ctx, outbox, batch, own_name)

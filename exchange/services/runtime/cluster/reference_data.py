@@ -91,7 +91,7 @@ class ReferenceData:
         self._edition = ""
         self._is_forking = False
         self._link = link
-        self._cursor = EventCursor(0, DIRECTORY_KINDS, LINGER_MS, QUIET_MS)
+        self._cursor = EventCursor(0, DIRECTORY_KINDS, LINGER_MS, QUIET_MS, only=DIRECTORY_KINDS)
         self._advanced = asyncio.Condition()
         self._syncing = asyncio.Lock()
         self._syncs_begun = self._syncs_done = 0

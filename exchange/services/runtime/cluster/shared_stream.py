@@ -4,7 +4,8 @@ A reader starts on a stream of its own, where the node checks its position, and 
 one when it has caught up. The shared stream runs at the pace of its fastest reader, and each takes
 pages from it at its own. One that falls BUFFER_BYTES behind goes back to its own stream, so it
 holds up nobody and memory stays bounded.
-After any error all go back, and each gets from the node the answer for its own position.
+After any error all go back, and each gets from the node the answer for its own position. So do
+readers of a few kinds of event when the last reader of all events leaves.
 """
 
 from __future__ import annotations
@@ -157,6 +158,10 @@ class SharedEventStream:
         if reader in self._readers:
             self._readers.remove(reader)
             reader.wake.set()
+            if all(one.kinds for one in self._readers):
+                for one in self._readers:
+                    one.wake.set()
+                self._readers.clear()
             self._adjust()
 
     def _adjust(self) -> None:

@@ -11,14 +11,14 @@ from __future__ import annotations
 import asyncio
 import heapq
 from collections import deque
-from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import aclosing, suppress
 from operator import itemgetter
 from typing import NamedTuple
 
 from exchange.cancellation import cancel_until_done
 from exchange.client import OverloadedError, UnavailableError
-from exchange.client.feeds.events import Position
+from exchange.client.feeds.events import Page, Position
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import Kinds
 from exchange.services.runtime.cluster.connections import RETRY_S
@@ -67,8 +67,8 @@ class _ShardReader:
             return self.batches[-1].head.last_seq >= seq
         return self.was_left_out and self.time_of(self.batches[0]) < self._order.passed_ns
 
-    async def read(self, kinds: Kinds, linger_ms: int, news: asyncio.Event) -> None:
-        async for page in self.shard.events(self.received, kinds=kinds, linger_ms=linger_ms):
+    async def read(self, pages: AsyncIterator[Page], news: asyncio.Event) -> None:
+        async for page in pages:
             self.batches += page.batches
             self._bytes += sum(len(batch.raw) for batch in page.batches)
             self.received = page.position
@@ -113,19 +113,24 @@ async def merged_events(
     *,
     order: MergeOrder | None = None,
     limit: Limit | None = None,
+    only: Kinds | None = None,
 ) -> AsyncGenerator[MergedPage, None]:
     """Every batch of every shard once, each shard's in order. Raises as `Shard.events`.
 
     Up to its `required` event, a shard is waited for even while it is down. `limit` needs `order`.
     """
     required = required or {}
+
+    def events(shard: Shard, start: Position) -> AsyncGenerator[Page, None]:
+        return shard.events(start, kinds=kinds, linger_ms=linger_ms, only=only)
+
     if len(shards) == 1:
-        async with aclosing(shards[0].events(after[0], kinds=kinds, linger_ms=linger_ms)) as pages:
+        async with aclosing(events(shards[0], after[0])) as pages:
             async for page in pages:
                 yield MergedPage([(0, batch) for batch in page.batches], {0: page.position})
     news = asyncio.Event()
     readers = [_ShardReader(shard, after[shard.number], order) for shard in shards]
-    tasks = [asyncio.create_task(reader.read(kinds, linger_ms, news)) for reader in readers]
+    tasks = [asyncio.create_task(r.read(events(r.shard, r.received), news)) for r in readers]
     for task in tasks:
         task.add_done_callback(lambda _: news.set())
 

@@ -11,10 +11,13 @@ import random
 
 import msgspec
 
+from exchange.engine.build import AUTO, build_engine
 from exchange.model import command as c
-from exchange.model.wire.codec import encode_command
+from exchange.model.batches.batch import EventBatch
+from exchange.model.wire.codec import encode_command, encode_entry
 from tests.exchange.engine.native.operator_desk import INSTRUMENTS, MEMBERS, SECOND, OperatorDesk
 from tests.properties.special_trader import SpecialTrader
+from tests.recorder import START_NS
 
 
 class WholeMarket:
@@ -98,3 +101,16 @@ class WholeMarket:
         version = self.chance.choice([1, 1, 1, 2])
         head = (8 + len(content)).to_bytes(2, "little") + bytes((kind, version)) + bytes(4)
         return head + content
+
+
+def random_batches(chance: random.Random, entries: int, commands: int = 20) -> list[EventBatch]:
+    """The events of a random market: its opening, then entries of up to so many commands."""
+    market, engine, ts_ns = WholeMarket(chance), build_engine(AUTO), START_NS
+    records = [encode_command(command) for command in market.desk.opening()]
+    batches = []
+    for index in range(1, entries + 1):
+        ts_ns += market.leap_ns()
+        entry = encode_entry(index, 1, ts_ns, len(records), b"".join(records))
+        batches.append(EventBatch(engine.apply(entry)))
+        records = [market.record(ts_ns) for _ in range(chance.randint(1, commands))]
+    return batches

@@ -3,11 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import aclosing
+from itertools import pairwise
 
 import pytest
 
+from exchange.api.v1.runtime_service_pb2 import SubscribeEventsRequest
+from exchange.client import ClientError
+from exchange.client.feeds.events import EventCursor
+from exchange.model.batches.batch import continues
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import Trade
+from exchange.model.store.histories import HistoryStarted
 from exchange.node_api.servicers.runtime import event_servicer
 from exchange.services.runtime import Service
 from exchange.services.runtime.cluster import reference_data, shared_stream
@@ -172,3 +179,42 @@ async def test_a_node_that_stops_sends_what_it_has_held_back(tmp_path, monkeypat
 
         await slow.reach(traded)
         await eventually(lambda: slow.shard.directory_position.seq >= traded)
+
+
+async def test_a_reader_of_few_kinds_does_not_keep_the_shared_stream_open(tmp_path):
+    trades = kinds_of(Trade)
+    full, few = Tap(), Tap(kinds=trades, only=trades)
+    async with venue(tmp_path, full=Service(full.run), few=Service(few.run)) as v:
+        await until_shared(v, full, few)
+        await v.stop("full")
+        await few.reach(await trade(v, 3))
+        whole = v.node.core.feeds.history.batch_at(v.node.core.last_seq)
+    assert few.batches[-1].events == whole.of_kinds(trades) != whole.events
+    ids = [one.event.trade_id for batch in few.batches for one in batch.of_kinds(trades)]
+    assert ids == list(range(1, len(ids) + 1))
+
+
+async def test_a_filtered_stream_shows_a_fork_and_sends_large_batches_in_fragments(
+    tmp_path, monkeypatch
+):
+    monkeypatch.setattr(event_servicer, "FRAGMENT_BYTES", 50)
+    async with venue(tmp_path, tap=Service(Tap().run)) as v:
+        point = v.fork_point()
+        await trade(v)
+        await v.fork(point)
+        await v.rewound()
+        last_seq, batches = await trade(v), []
+        cursor = EventCursor(0, None, 0, only=kinds_of(Trade))
+        async with aclosing(v.host.shared.link.pages(cursor, "primary")) as pages:
+            while cursor.position.seq < last_seq:
+                batches += (await anext(pages)).batches
+    assert all(continues(one.head.last_seq, later) for one, later in pairwise(batches))
+    kept = [type(one.event) for batch in batches for one in batch.events]
+    assert kept == [HistoryStarted, Trade]
+
+
+async def test_an_event_kind_above_255_is_refused(tmp_path):
+    async with venue(tmp_path, tap=Service(Tap().run)) as v:
+        request = SubscribeEventsRequest(event_kinds=[256])
+        with pytest.raises(ClientError, match=r"event_kinds.*256 is above 255"):
+            await anext(v.host.shared.link.nodes[0].stream("SubscribeEvents", request))
