@@ -241,6 +241,8 @@ class ClearingAgent:
                 await shard.if_up(due_records.write(shard, work.records))
         if any(effect.sequence or effect.action == "hold_ex_date" for _, effect in work.effects):
             await keeper.sync()  # a fence waits for the next round
+        if work.effects:
+            await keeper.hurry()  # the next commands may depend on their results
         await fence.lift(keeper)
         if work.has_incidents:
             self._owes_batch = any(self._leaves_mark(effect) for _, effect in work.effects)

@@ -5,11 +5,10 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
-from contextlib import aclosing, asynccontextmanager, contextmanager
+from contextlib import aclosing, asynccontextmanager, contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from itertools import groupby
-from operator import itemgetter
 from typing import Any, TypeVar
 
 import sqlalchemy as sa
@@ -36,7 +35,7 @@ from exchange.services.clearing.accounting.opening import open_ledger
 from exchange.services.clearing.books import engine_balances, late_payments
 from exchange.services.clearing.books.history import ClearingHistory
 from exchange.services.clearing.books.open_state import ClearingBooks
-from exchange.services.clearing.fold import KINDS, READ_KINDS, fold, follow_edition
+from exchange.services.clearing.fold import KINDS, READ_KINDS, fold_merged, follow_edition
 from exchange.services.clearing.stated_method import was_stated
 from exchange.services.runtime import Context, Position, Shard
 from exchange.services.runtime.folding.merge_order import MergeOrder
@@ -50,8 +49,8 @@ BACKLOG_BYTES = 128 << 20
 """Events read ahead. A backlog is applied in one transaction, which makes catching up cheap."""
 
 LINGER_MS = LONG_PAGE_MS
-MERGED_LINGER_MS = 100
-"""A merge waits for the next page of every shard, even in a hurry."""
+MERGED_LINGER_MS = 500
+"""Several shards send longer pages, since each page has a fixed cost."""
 
 IDLE_SAVE_S = 30
 _BOOKED_NS = "booked_ns"
@@ -80,6 +79,8 @@ class Bookkeeper:
         self._limits: dict[int, Position] = {}
         self._awaited: Shard | None = None  # the books stand still for it
         self._missed: Shard | None = None  # the merge is asking for its limit
+        self._hurried = asyncio.Event()
+        self._linger_ms = MERGED_LINGER_MS if ctx.is_sharded else LINGER_MS
         self._backlog: list[tuple[int, EventBatch]] = []
         self._backlog_bytes = 0
         self._saved_at = time.monotonic()
@@ -199,9 +200,22 @@ class Bookkeeper:
         finally:
             self._missed = None
 
+    async def hurry(self) -> None:
+        """Have the books follow the primaries at once, without waiting for them."""
+        await asyncio.gather(*(self._hurry_if_up(shard) for shard in self.ctx.shards))
+
+    async def _hurry_if_up(self, shard: Shard) -> None:  # a cancelled task never starts `_hurry`
+        await shard.if_up(self._hurry(shard))
+
+    async def _hurry(self, shard: Shard) -> int:
+        seq = await shard.hurry()
+        self._hurried.set()
+        await self._notify()
+        return seq
+
     async def _sync(self, *, waits: bool) -> None:
         async def reach(shard: Shard) -> None:
-            seq = await shard.hurry()
+            seq = await self._hurry(shard)
 
             def is_reached() -> bool:
                 return self.positions[shard.number].seq >= seq
@@ -299,6 +313,9 @@ class Bookkeeper:
                     raise shard.outage()
                 engines[shard.number], targets[shard.number] = found
             self._limits = targets
+            for shard in self.ctx.shards:
+                shard.hurry_to(targets[shard.number].seq)
+            self._hurried.set()
             await self._notify()
             for shard in self.ctx.shards:
                 if not await shard.if_up(self._reach(shard.number, targets[shard.number].seq)):
@@ -357,7 +374,6 @@ class Bookkeeper:
         await self._write(lambda _: None, self.positions)
 
     async def _receive(self) -> None:
-        linger_ms = min(LINGER_MS, MERGED_LINGER_MS) if self.ctx.is_sharded else LINGER_MS
         order = None
         if self.ctx.is_sharded:
             await self.ctx.home.sync()
@@ -369,11 +385,12 @@ class Bookkeeper:
             shards,
             self.positions,
             KINDS,
-            linger_ms,
+            self._linger_ms,
             self._required,
             order=order,
             limit=self._limit_of_merge,
             only=READ_KINDS,
+            hurried=self._hurried,
         )
         async for page in pages:
             self._backlog += page.batches
@@ -392,6 +409,14 @@ class Bookkeeper:
             )
             async with self._applying:
                 await self._apply(self._goal())
+            if self.ctx.is_sharded:  # one transaction takes a page of each shard
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(self._linger_ms / 1000):
+                        await self._until(self._is_urgent)
+
+    def _is_urgent(self) -> bool:
+        is_awaited = any(self.positions[x.number].seq < x.awaited_seq for x in self.ctx.shards)
+        return is_awaited or self._missed is not None or self._backlog_bytes >= BACKLOG_BYTES
 
     def _goal(self) -> dict[int, Position]:
         return {
@@ -413,12 +438,12 @@ class Bookkeeper:
         self._backlog_bytes -= sum(len(batch.raw) for _, batch in due)
         await self._notify()
 
-        def origin(item: tuple[int, EventBatch]) -> tuple[int, bool]:
-            return item[0], item[1].head.last_seq <= self._booked_before.get(item[0], 0)
+        def was_booked(item: tuple[int, EventBatch]) -> bool:
+            return item[1].head.last_seq <= self._booked_before.get(item[0], 0)
 
         def change(books: ClearingBooks) -> None:
-            for (shard, books.is_replaying), run in groupby(due, origin):
-                fold(books, list(map(itemgetter(1), run)), shard)
+            for books.is_replaying, run in groupby(due, was_booked):
+                fold_merged(books, list(run))
             if self.ctx.is_sharded:
                 times = (batch.head.ts_ns for _, batch in due)
                 self._booked_ns = max([self._booked_ns, *times])

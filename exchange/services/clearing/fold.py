@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from contextlib import nullcontext
 from fractions import Fraction
 from functools import cached_property
-from itertools import groupby
+from itertools import compress, groupby
 from operator import attrgetter
 
 from msgspec.structs import replace
@@ -51,6 +51,7 @@ from exchange.model.store.namespaces import (
 from exchange.model.store.namespaces import CLEARING_RULES as RULES_NAMESPACE
 from exchange.model.store.record_store import RecordChanged, StoredRecord
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
+from exchange.model.store.shards import shard_number
 from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import RULES_11, RulesActivated
 from exchange.services.clearing import requests, timetable, trades
@@ -131,7 +132,7 @@ _OTHERS = (
 KINDS = kinds_of(ev.Trade, *_OTHERS)
 READ_KINDS = kinds_of(ev.Trade, risk.TradeFees, ObligationChanged, *_OTHERS)
 """All that the books read in a batch with one of KINDS. The nodes leave the rest out."""
-_OTHERS_MASK = kinds_of(*_OTHERS).mask
+_TRADES_MASK = kinds_of(ev.Trade).mask
 _MASK_BEFORE_RULES_12 = kinds_of(ev.Trade, *(x for x in _OTHERS if x is not LeverageChanged)).mask
 _FEES = kinds_of(risk.TradeFees)
 _ACCRUALS = kinds_of(ObligationChanged)
@@ -141,19 +142,24 @@ _units = attrgetter("asset_class", "currency", "qty_decimals", "base_asset")
 
 
 def fold(books: ClearingBooks, batches: Sequence[EventBatch], shard: int = 0) -> None:
-    """Apply one shard's batches in order. Runs that hold only trades are read as columns."""
-    run: list[EventBatch] = []
+    """Apply one shard's batches in order."""
+    fold_merged(books, [(shard, batch) for batch in batches])
+
+
+def fold_merged(books: ClearingBooks, merged: Sequence[tuple[int, EventBatch]]) -> None:
+    """Apply batches in order, each after its shard's number.
+
+    Runs that hold only trades are read as columns, also if they alternate between shards.
+    """
+    run: list[tuple[int, EventBatch]] = []
     due_ns = timetable.next_due_ns(books)
-    if batches and batches[-1].head.ts_ns < due_ns and not kinds_in(batches) & _OTHERS_MASK:
-        _clear(books, list(batches), shard)
-        return
-    for batch in batches:
+    for shard, batch in merged:
+        if batch.kinds & KINDS.mask == _TRADES_MASK and batch.head.ts_ns < due_ns:
+            run.append((shard, batch))
+            continue
         if not batch.kinds & (KINDS.mask if books.has_rules_12(shard) else _MASK_BEFORE_RULES_12):
             continue
-        if batch.head.ts_ns < due_ns and not batch.kinds & _OTHERS_MASK:
-            run.append(batch)
-            continue
-        _clear(books, run, shard)
+        _clear(books, run)
         books.cause = shard, batch.head.first_seq
         timetable.advance(books, batch.head.ts_ns)
         fees = fees_in([batch])
@@ -165,7 +171,7 @@ def fold(books: ClearingBooks, batches: Sequence[EventBatch], shard: int = 0) ->
             _CommandBooker(books, fees, shard, [record.event for record in records]).apply()
         procedure.fall_due(books)  # last: the entry may have moved the guard price again
         due_ns = timetable.next_due_ns(books)
-    _clear(books, run, shard)
+    _clear(books, run)
 
 
 def _follow_accruals(books: ClearingBooks, shard: int, events: Iterable[ev.Event]) -> None:
@@ -182,25 +188,36 @@ def fees_in(batches: Sequence[EventBatch]) -> dict[int, tuple[int, int]]:
     return {trade_id: (buy, sell) for trade_id, buy, sell in found}
 
 
-def _clear(books: ClearingBooks, run: list[EventBatch], shard: int) -> None:
-    if run:
-        found = [one.tolist() for one in columns(run, ev.Trade, *trades.COLUMNS).values()]
-        if books.shards:
-            found[2] = [book_id(books, shard, key) for key in found[2]]
-        orders = {}
-        if any(terms.per == "order" for terms in books.rules.commissions.values()):
-            ids = rows(run, ev.Trade, "trade_id", "buy.order_id", "sell.order_id")
-            orders = {trade_id: (buy, sell) for trade_id, buy, sell in ids}
-        fees = fees_in(run)
-        trades.clear_columns(books, found, fees, orders)
+def _clear(books: ClearingBooks, run: list[tuple[int, EventBatch]]) -> None:
+    if not run:
+        return
+    batches = [batch for _, batch in run]
+    found = [one.tolist() for one in columns(batches, ev.Trade, *trades.COLUMNS).values()]
+    shards = _shards_of(found[0], run)
+    if books.shards:
+        listings = list(zip(shards, found[2], strict=True))
+        keys = {listing: book_id(books, *listing) for listing in set(listings)}
+        found[2] = [keys[listing] for listing in listings]
+    orders = {}
+    if any(terms.per == "order" for terms in books.rules.commissions.values()):
+        ids = rows(batches, ev.Trade, "trade_id", "buy.order_id", "sell.order_id")
+        orders = {trade_id: (buy, sell) for trade_id, buy, sell in ids}
+    fees = fees_in(batches)
+    trades.clear_columns(books, found, fees, orders)
+    for shard, last_id in dict(zip(shards, found[0], strict=True)).items():
         if shard:
-            shard_cash.follow_trades(books, shard, zip(*found, strict=True), fees)
-        if found[0]:
-            books.last_trade_ids[shard] = found[0][-1]
-        if kinds_in(run) & _ACCRUALS.mask:
-            accruals = (record.event for batch in run for record in batch.of_kinds(_ACCRUALS))
-            _follow_accruals(books, shard, accruals)
-        run.clear()
+            own = compress(zip(*found, strict=True), map(shard.__eq__, shards))
+            shard_cash.follow_trades(books, shard, own, fees)
+        books.last_trade_ids[shard] = last_id
+    for shard, batch in run if kinds_in(batches) & _ACCRUALS.mask else ():
+        _follow_accruals(books, shard, (record.event for record in batch.of_kinds(_ACCRUALS)))
+    run.clear()
+
+
+def _shards_of(trade_ids: list[int], run: list[tuple[int, EventBatch]]) -> list[int]:
+    """The shard of each trade of a run."""
+    numbers = {shard for shard, _ in run}
+    return [*numbers] * len(trade_ids) if len(numbers) == 1 else list(map(shard_number, trade_ids))
 
 
 class _CommandBooker:

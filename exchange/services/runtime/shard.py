@@ -158,6 +158,11 @@ class Shard(Clients):
         return max(self._progress.values(), default=None)
 
     @property
+    def awaited_seq(self) -> int:
+        """The newest event to which the service's `events` have been hurried."""
+        return max((cursor.awaited_seq for cursor in self._progress), default=0)
+
+    @property
     def forks(self) -> list[Fork]:
         """The restores and promotions that lead to the present history, oldest first."""
         return self._reference.forks

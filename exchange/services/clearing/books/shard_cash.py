@@ -6,7 +6,7 @@ books follow the engines of the further shards, and the home shard has the rest 
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 
 from exchange.feeds.refdata.records import decode_record
@@ -17,7 +17,6 @@ from exchange.model.store.namespaces import INBOX, OUTBOX, RECEIVED
 from exchange.model.store.record_store import StoredRecord
 from exchange.model.store.shard_moves import InFlightDebit
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
-from exchange.services.clearing.amounts import value_at
 from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import QueuedCommand
 from exchange.services.clearing.books.shard_events import book_id
@@ -126,16 +125,35 @@ def follow_trades(
     books: ClearingBooks, shard: int, trades: Iterable[Sequence[int]], fees: Fees
 ) -> None:
     """Apply a further shard's trades, given as `trades.COLUMNS` with the books' ids."""
-    for trade_id, _, key, buyer, seller, price, qty, *_ in trades:
-        _count(books, shard, (key, buyer, seller, price, qty, *fees.get(trade_id, (0, 0))))
+    sums: defaultdict[tuple[int, int], list[int]] = defaultdict(lambda: [0, 0, 0])
+    for trade in trades:
+        trade_id, _, key, buyer, seller, price, qty = trade[:7]
+        buy_fee, sell_fee = fees.get(trade_id, (0, 0))
+        bought, sold = sums[key, buyer], sums[key, seller]
+        bought[0] += qty
+        bought[1] += price * qty
+        bought[2] += buy_fee
+        sold[0] -= qty
+        sold[1] -= price * qty
+        sold[2] += sell_fee
+    for (key, account), net in sums.items():
+        _count_side(books, shard, key, account, net)
 
 
 def _count(books: ClearingBooks, shard: int, trade: Sequence[int]) -> None:
     key, buyer, seller, price, qty, buy_fee, sell_fee = trade
+    _count_side(books, shard, key, buyer, (qty, price * qty, buy_fee))
+    _count_side(books, shard, key, seller, (-qty, -price * qty, sell_fee))
+
+
+def _count_side(
+    books: ClearingBooks, shard: int, key: int, account: int, bought: Sequence[int]
+) -> None:
+    """`bought` is an account's net quantity, its sum of price times quantity, and its fees."""
+    qty, notional, fees = bought
     instrument, cash = books.market.instruments[key], books.shard_cash
-    value = 0 if instrument.asset_class == AssetClass.FUTURE else value_at(instrument, price) * qty
-    cash.add((shard, buyer, instrument.currency), -value - buy_fee)
-    cash.add((shard, seller, instrument.currency), value - sell_fee)
+    value = (notional - instrument.price_offset * qty) * instrument.cash_scale
+    paid = fees if instrument.asset_class == AssetClass.FUTURE else value + fees
+    cash.add((shard, account, instrument.currency), -paid)
     if instrument.base_asset:
-        cash.add((shard, buyer, instrument.base_asset), qty * instrument.base_scale)
-        cash.add((shard, seller, instrument.base_asset), -qty * instrument.base_scale)
+        cash.add((shard, account, instrument.base_asset), qty * instrument.base_scale)

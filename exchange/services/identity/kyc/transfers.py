@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator, Sequence
 from decimal import Decimal
 from functools import partial
@@ -43,6 +44,9 @@ from exchange.services.runtime.state.store import Store
 CASH = kinds_of(CashAdjusted)
 _UNDOING = (REFUND, REVERSAL)
 LINGER_MS = 200
+SAVE_S = 10.0
+"""The least time between two writes that only move the position."""
+
 TRANSFERS_MAX = 1000
 """The newest of one account and asset that the rules consider."""
 
@@ -69,6 +73,7 @@ async def _monitor(ctx: Context[Config], shard: Shard, store: Store, outbox: Out
         _record(ctx.config.aml, ctx.directory, number, page, db)
         store_changes(db, ctx.directory, changes)
 
+    save_at = 0.0
     while True:
         shard.stored(stored[number])
         try:
@@ -83,7 +88,9 @@ async def _monitor(ctx: Context[Config], shard: Shard, store: Store, outbox: Out
                         await credentials.report_logged(batch)
                 changes = [] if number else changes_in(page.batches)
                 has_cash = any(batch.kinds & CASH.mask for batch in page.batches)
-                if changes or has_cash or page.position.seq >= stored[number].seq + STEP_EVENTS:
+                is_far_behind = page.position.seq >= stored[number].seq + STEP_EVENTS
+                if changes or has_cash or (is_far_behind and time.monotonic() >= save_at):
+                    save_at = time.monotonic() + SAVE_S
                     await store.write(
                         partial(save, page, changes), position={number: page.position}
                     )

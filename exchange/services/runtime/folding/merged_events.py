@@ -4,12 +4,16 @@ An idle log's time stands still, so it cannot say that nothing earlier will foll
 is passed on, every shard is therefore asked for its newest event, and read up to there. A shard
 that is down is left out, and its events follow late. A `MergeOrder` records where. The consumer can
 name a time that the stream must not reach without that shard.
+
+A busy shard is not asked, since its next page is about to say as much. That does not hold while
+somebody waits for an event (`Shard.hurry`): then all are asked, and none lingers.
 """
 
 from __future__ import annotations
 
 import asyncio
 import heapq
+import time
 from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import aclosing, suppress
@@ -26,6 +30,10 @@ from exchange.services.runtime.folding.merge_order import MergeOrder
 from exchange.services.runtime.shard import Shard
 
 AHEAD_BYTES = 16 << 20
+BUSY_LINGERS = 1.5
+"""A shard is busy while its pages follow each other within this many times `linger_ms`."""
+
+_UNASKED = 1 << 64
 Limit = Callable[[int], Awaitable[int]]
 """For the number of a shard that is down, the time from which it is waited for; 0 = never."""
 
@@ -40,13 +48,27 @@ class MergedPage(NamedTuple):
 class _ShardReader:
     """Reads and buffers one shard's events for the time-ordered merge of all shards."""
 
-    def __init__(self, shard: Shard, after: Position, order: MergeOrder | None) -> None:
+    def __init__(
+        self, shard: Shard, after: Position, order: MergeOrder | None, linger_ms: int = 0
+    ) -> None:
         self.shard, self.received, self.passed = shard, after, after
         self.batches: deque[EventBatch] = deque()
         self._read_ns = self._bytes = 0
         self._has_room = asyncio.Event()
         self._order = order
         self.was_left_out = True  # perhaps, before a restart
+        self._busy_s = BUSY_LINGERS * linger_ms / 1000
+        self._page_at = self._busy_until = float("-inf")
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether its next page can be expected soon."""
+        return time.monotonic() < self._busy_until and not self.shard.is_down
+
+    @property
+    def is_awaited(self) -> bool:
+        """Whether somebody waits for one of its events that has not been passed on."""
+        return self.passed.seq < self.shard.awaited_seq and not self.shard.is_down
 
     @property
     def ts_ns(self) -> int:
@@ -71,6 +93,11 @@ class _ShardReader:
         async for page in pages:
             self.batches += page.batches
             self._bytes += sum(len(batch.raw) for batch in page.batches)
+            if page.position.seq > self.received.seq:
+                now = time.monotonic()
+                if now < self._page_at + self._busy_s:
+                    self._busy_until = now + self._busy_s
+                self._page_at = now
             self.received = page.position
             newest = (batch.head.ts_ns for batch in page.batches[-1:])
             self._read_ns = max(self._read_ns, page.position.ts_ns, *newest)
@@ -95,9 +122,10 @@ class _ShardReader:
         taken = []
         while self.batches and (ts_ns := self.time_of(self.batches[0])) <= until_ns:
             taken.append((ts_ns, self.shard.number, batch := self.batches.popleft()))
+            self._bytes -= len(batch.raw)
+        if taken:
             self.passed = Position(batch.head.last_seq, batch.head.ts_ns)
             self.was_left_out = False
-            self._bytes -= len(batch.raw)
         if not self.batches:
             self.passed = self.received
         self._has_room.set()
@@ -114,10 +142,12 @@ async def merged_events(
     order: MergeOrder | None = None,
     limit: Limit | None = None,
     only: Kinds | None = None,
+    hurried: asyncio.Event | None = None,
 ) -> AsyncGenerator[MergedPage, None]:
     """Every batch of every shard once, each shard's in order. Raises as `Shard.events`.
 
     Up to its `required` event, a shard is waited for even while it is down. `limit` needs `order`.
+    Set `hurried` after `Shard.hurry`, to end a wait for a busy shard.
     """
     required = required or {}
 
@@ -128,8 +158,8 @@ async def merged_events(
         async with aclosing(events(shards[0], after[0])) as pages:
             async for page in pages:
                 yield MergedPage([(0, batch) for batch in page.batches], {0: page.position})
-    news = asyncio.Event()
-    readers = [_ShardReader(shard, after[shard.number], order) for shard in shards]
+    news = hurried or asyncio.Event()
+    readers = [_ShardReader(shard, after[shard.number], order, linger_ms) for shard in shards]
     tasks = [asyncio.create_task(r.read(events(r.shard, r.received), news)) for r in readers]
     for task in tasks:
         task.add_done_callback(lambda _: news.set())
@@ -147,24 +177,13 @@ async def merged_events(
             if not any(reader.batches for reader in readers):
                 await wait(None)
             horizon = max((r.time_of(r.batches[-1]) for r in readers if r.batches), default=0)
-            ends: Sequence[int | None] = [0] * len(readers)
-            if horizon:
-                ends = await asyncio.gather(*(reader.newest_seq() for reader in readers))
+            ends = await _ends(readers) if horizon else [0] * len(readers)
             while True:
                 if order and horizon:
                     await _record_order(readers, required, order, limit)
-                    if any(
-                        e is None and not r.shard.is_down
-                        for r, e in zip(readers, ends, strict=True)
-                    ):
-                        break  # it is back, so it must be asked
-                behind = [
-                    r.ts_ns
-                    for r, end in zip(readers, ends, strict=True)
-                    if r.ts_ns <= horizon
-                    if (r.received.seq < (end or 0) and not r.shard.is_down)
-                    or (horizon and r.received.seq < required.get(r.shard.number, 0))
-                ]
+                if _must_ask(readers, ends, is_ordered=bool(order)):
+                    break
+                behind = _behind(readers, ends, horizon, required)
                 until_ns = min([horizon, *behind])
                 if order:
                     until_ns, order.awaited = _within_limits(readers, order, until_ns)
@@ -178,6 +197,45 @@ async def merged_events(
     finally:
         for task in tasks:
             cancel_until_done(task)
+
+
+async def _ends(readers: Sequence[_ShardReader]) -> list[int | None]:
+    """Up to which event each shard must be read; None if it is down."""
+    is_awaited = any(one.is_awaited for one in readers)
+    asked = [one for one in readers if is_awaited or not one.is_busy]
+    answers = await asyncio.gather(*(one.newest_seq() for one in asked))
+    ends = dict(zip(asked, answers, strict=True))
+    return [ends.get(one, _UNASKED) for one in readers]
+
+
+def _must_ask(
+    readers: Sequence[_ShardReader], ends: Sequence[int | None], *, is_ordered: bool
+) -> bool:
+    """Whether a shard is back, or its next page can no longer stand in for an answer."""
+    is_awaited = any(one.is_awaited for one in readers)
+    return any(
+        (end is None and is_ordered and not one.shard.is_down)
+        or (end == _UNASKED and (is_awaited or not one.is_busy))
+        for one, end in zip(readers, ends, strict=True)
+    )
+
+
+def _behind(
+    readers: Sequence[_ShardReader],
+    ends: Sequence[int | None],
+    horizon_ns: int,
+    required: Mapping[int, int],
+) -> list[int]:
+    """The times of the shards that may have further events up to the horizon."""
+    times = []
+    for one, end in zip(readers, ends, strict=True):
+        is_unread = one.received.seq < (end or 0) and not one.shard.is_down
+        is_required = horizon_ns and one.received.seq < required.get(one.shard.number, 0)
+        if one.ts_ns <= horizon_ns and (is_unread or is_required):
+            times.append(one.ts_ns)
+            if end and end != _UNASKED and any(other.is_awaited for other in readers):
+                one.shard.hurry_to(end)
+    return times
 
 
 async def _record_order(

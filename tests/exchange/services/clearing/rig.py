@@ -144,6 +144,7 @@ async def open_desk(path, *services, start=venue, **options):
     node = {"chaos": ChaosConfig(clock_offset_file=str(path / "clock"))}
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("exchange.services.clearing.bookkeeper.LINGER_MS", 0)
+        patch.setattr("exchange.services.clearing.bookkeeper.MERGED_LINGER_MS", 0)
         async with start(path, "clearing", *services, node=node, **options) as rig:
             desk = Desk(path, rig.admin, rig.client)
             desk.venue = rig

@@ -10,6 +10,7 @@ import random
 import pytest
 import sqlalchemy as sa
 
+from exchange.client.messages import FeeSchedule
 from exchange.model.batches.batch import EventBatch, having
 from exchange.model.batches.event_filter import filtered
 from exchange.model.batches.event_scan import kinds_of
@@ -18,7 +19,7 @@ from exchange.services.clearing import bookkeeper
 from exchange.services.clearing.books import tables
 from exchange.services.clearing.books.history import ClearingHistory
 from exchange.services.clearing.books.open_state import ClearingBooks
-from exchange.services.clearing.fold import KINDS, READ_KINDS, fold
+from exchange.services.clearing.fold import KINDS, READ_KINDS, fold_merged
 from exchange.services.runtime.state.store import Store
 from tests.exchange.engine.native.whole_market import random_batches
 from tests.exchange.services.clearing.fortnight import fortnight
@@ -29,7 +30,10 @@ PER_ORDER = kinds_of(Accepted, Canceled, Replaced, LevelChanged, BboChanged)
 
 
 async def books_after(path, logs, chance, filtered_share):
-    """All rows after the shards' logs, merged by time and read in random pages."""
+    """All rows after the shards' logs, merged by time and read in random pages.
+
+    Without filtered batches, each page is one batch.
+    """
     store = Store("clearing", f"sqlite:///{path}/{filtered_share}.sqlite")
     await store.migrate(tables.MIGRATIONS)
     shards = {f"s{number + 1}": number for number in range(len(logs))} if logs[1:] else {}
@@ -42,12 +46,14 @@ async def books_after(path, logs, chance, filtered_share):
         books = ClearingBooks(db, {}, shards)
         books.history = ClearingHistory(db)
         page = []
-        for (number, batch), (following, _) in zip(merged, [*merged[1:], (-1, None)], strict=True):
+        for number, batch in merged:
             is_filtered = chance.random() < filtered_share
-            page.append(EventBatch(*filtered([batch], READ_KINDS)) if is_filtered else batch)
-            if following != number or chance.random() < 0.2:
-                fold(books, page, number)
+            sent = EventBatch(*filtered([batch], READ_KINDS)) if is_filtered else batch
+            page.append((number, sent))
+            if not filtered_share or chance.random() < 0.1:
+                fold_merged(books, page)
                 page = []
+        fold_merged(books, page)
         books.save()
         stored = sa.MetaData()
         stored.reflect(db)
@@ -93,14 +99,18 @@ async def test_a_fortnight_of_settlement_gives_the_same_books(tmp_path, seed):
 async def test_clearing_gets_no_order_event_from_any_shard(tmp_path, monkeypatch, seed):
     received = {0: [], 1: []}
 
-    def spy(books, batches, shard):
-        received[shard] += batches
-        fold(books, batches, shard)
+    def spy(books, merged):
+        for shard, batch in merged:
+            received[shard].append(batch)
+        fold_merged(books, merged)
 
-    monkeypatch.setattr(bookkeeper, "fold", spy)
+    monkeypatch.setattr(bookkeeper, "fold_merged", spy)
     async with open_desk(tmp_path, start=sharded) as desk:
-        await desk.trade("alice bob 5 ABC 100")
-        await desk.trade("alice bob 7 XYZ 25")
+        chance = random.Random(seed)
+        await desk.admin.set_fee_schedule(FeeSchedule(maker_ppm=100, taker_ppm=300))
+        for market in ["ABC 100", "XYZ 25", *chance.choices(["ABC 100.01", "XYZ 25.01"], k=28)]:
+            buyer, seller = chance.sample(["alice", "bob", "mm1"], 2)
+            await desk.trade(f"{buyer} {seller} {chance.randint(1, 9)} {market}")
         await desk.admin.bust_trade(1, "erroneous price")
         await desk.reconcile()
         logs = [whole_log(shard.node) for shard in desk.venue.shards.values()]
@@ -108,4 +118,4 @@ async def test_clearing_gets_no_order_event_from_any_shard(tmp_path, monkeypatch
         assert having(having(log, KINDS), PER_ORDER)
         assert batches
         assert not having(batches, PER_ORDER)
-    assert len((await compare(tmp_path, logs, random.Random(seed)))[tables.TRADES.name]) == 2
+    assert len((await compare(tmp_path, logs, chance))[tables.TRADES.name]) == 30
