@@ -78,7 +78,8 @@ class RemoteBackup(NamedTuple):
         listed = self.app.drive(lambda: self._services(_primary(view)))
         registered = {one.name for one in (*listed.services, *listed.absent)}
         done = {name for name in service_names() if not is_home and load_service(name).spans}
-        done -= {name for name in done & registered if load_service(name).splits}
+        copies = {name: load_service(name) for name in done & registered}
+        done -= {name for name, one in copies.items() if one.splits and not one.stateless_copies}
         skipped = done | STATELESS
         standing_by = set[str]()
         for stores in map(configured_stores, self.configs if is_home else ()):

@@ -352,6 +352,7 @@ SERVICE_OF = {
     'VerifyClearing': 'ClearingService',
     'VerifySecondFactor': 'LoginService',
     'VerifySignature': 'RuntimeService',
+    'WatchShard': 'ShardSurveillanceService',
 }
 MODULE_OF = {
     'AccessService': 'access_service_pb2',
@@ -395,6 +396,7 @@ MODULE_OF = {
     'RunawayService': 'runaway_service_pb2',
     'RuntimeService': 'runtime_service_pb2',
     'ShardService': 'shard_service_pb2',
+    'ShardSurveillanceService': 'surveillance_service_pb2',
     'ShardTransferService': 'shard_transfer_service_pb2',
     'SignInService': 'identity_service_pb2',
     'StoreBackupService': 'backup_service_pb2',
@@ -443,6 +445,7 @@ HOST_OF = {
     'RunawayService': '',
     'RuntimeService': '',
     'ShardService': '',
+    'ShardSurveillanceService': 'surveillance',
     'ShardTransferService': '',
     'SignInService': 'identity',
     'StoreBackupService': 'backup',

@@ -57,7 +57,7 @@ class EventServiceServicer:
     """
 
     def SubscribeEvents(self, request, context):
-        """Streams whole event batches in order, without gaps. A slow reader is never dropped.
+        """Streams event batches in order, without gaps. A slow reader is never dropped.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

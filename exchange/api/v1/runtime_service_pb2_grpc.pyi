@@ -34,7 +34,7 @@ class EventServiceStub:
     @_typing.overload
     def __new__(cls, channel: _aio.Channel) -> EventServiceAsyncStub: ...
     SubscribeEvents: _grpc.UnaryStreamMultiCallable[_runtime_service_pb2.SubscribeEventsRequest, _runtime_service_pb2.SubscribeEventsResponse]
-    """Streams whole event batches in order, without gaps. A slow reader is never dropped."""
+    """Streams event batches in order, without gaps. A slow reader is never dropped."""
     ReplayEvents: _grpc.UnaryStreamMultiCallable[_runtime_service_pb2.ReplayEventsRequest, _runtime_service_pb2.ReplayEventsResponse]
     """Streams pruned events, which a separate process replays from this node's archive."""
     SubscribeAccessEvents: _grpc.UnaryStreamMultiCallable[_runtime_service_pb2.SubscribeAccessEventsRequest, _runtime_service_pb2.SubscribeAccessEventsResponse]
@@ -46,7 +46,7 @@ class EventServiceAsyncStub(EventServiceStub):
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     SubscribeEvents: _aio.UnaryStreamMultiCallable[_runtime_service_pb2.SubscribeEventsRequest, _runtime_service_pb2.SubscribeEventsResponse]  # type: ignore[assignment]
-    """Streams whole event batches in order, without gaps. A slow reader is never dropped."""
+    """Streams event batches in order, without gaps. A slow reader is never dropped."""
     ReplayEvents: _aio.UnaryStreamMultiCallable[_runtime_service_pb2.ReplayEventsRequest, _runtime_service_pb2.ReplayEventsResponse]  # type: ignore[assignment]
     """Streams pruned events, which a separate process replays from this node's archive."""
     SubscribeAccessEvents: _aio.UnaryStreamMultiCallable[_runtime_service_pb2.SubscribeAccessEventsRequest, _runtime_service_pb2.SubscribeAccessEventsResponse]  # type: ignore[assignment]
@@ -61,7 +61,7 @@ class EventServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _runtime_service_pb2.SubscribeEventsRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_abc.Iterator[_runtime_service_pb2.SubscribeEventsResponse], _abc.AsyncIterator[_runtime_service_pb2.SubscribeEventsResponse]]:
-        """Streams whole event batches in order, without gaps. A slow reader is never dropped."""
+        """Streams event batches in order, without gaps. A slow reader is never dropped."""
 
     @_abc_1.abstractmethod
     def ReplayEvents(

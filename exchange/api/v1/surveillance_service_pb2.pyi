@@ -10,6 +10,22 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class WatchShardRequest(_message.Message):
+    __slots__ = ("part", "more")
+    PART_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    part: bytes
+    more: bool
+    def __init__(self, part: _Optional[bytes] = ..., more: _Optional[bool] = ...) -> None: ...
+
+class WatchShardResponse(_message.Message):
+    __slots__ = ("part", "more")
+    PART_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
+    part: bytes
+    more: bool
+    def __init__(self, part: _Optional[bytes] = ..., more: _Optional[bool] = ...) -> None: ...
+
 class Alert(_message.Message):
     __slots__ = ("id", "time", "pattern", "severity", "symbol", "accounts", "explanation", "evidence", "status", "assignee", "steps")
     ID_FIELD_NUMBER: _ClassVar[int]

@@ -363,3 +363,80 @@ class SurveillanceService:
             timeout,
             metadata,
             _registered_method=True)
+
+
+class ShardSurveillanceServiceStub:
+    """Served by the copy of the surveillance service on each shard but home, for the home copy.
+    """
+
+    def __init__(self, channel):
+        """Constructor.
+
+        Args:
+            channel: A grpc.Channel.
+        """
+        self.WatchShard = channel.stream_stream(
+                '/exchange.api.v1.ShardSurveillanceService/WatchShard',
+                request_serializer=exchange_dot_api_dot_v1_dot_surveillance__service__pb2.WatchShardRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_surveillance__service__pb2.WatchShardResponse.FromString,
+                _registered_method=True)
+
+
+class ShardSurveillanceServiceServicer:
+    """Served by the copy of the surveillance service on each shard but home, for the home copy.
+    """
+
+    def WatchShard(self, request_iterator, context):
+        """Runs this shard's detectors from the caller's checkpoint, for as long as the call lasts. The
+        content is private to copies of one release.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+
+def add_ShardSurveillanceServiceServicer_to_server(servicer, server):
+    rpc_method_handlers = {
+            'WatchShard': grpc.stream_stream_rpc_method_handler(
+                    servicer.WatchShard,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_surveillance__service__pb2.WatchShardRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_surveillance__service__pb2.WatchShardResponse.SerializeToString,
+            ),
+    }
+    generic_handler = grpc.method_handlers_generic_handler(
+            'exchange.api.v1.ShardSurveillanceService', rpc_method_handlers)
+    server.add_generic_rpc_handlers((generic_handler,))
+    server.add_registered_method_handlers('exchange.api.v1.ShardSurveillanceService', rpc_method_handlers)
+
+
+ # This class is part of an EXPERIMENTAL API.
+class ShardSurveillanceService:
+    """Served by the copy of the surveillance service on each shard but home, for the home copy.
+    """
+
+    @staticmethod
+    def WatchShard(request_iterator,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.stream_stream(
+            request_iterator,
+            target,
+            '/exchange.api.v1.ShardSurveillanceService/WatchShard',
+            exchange_dot_api_dot_v1_dot_surveillance__service__pb2.WatchShardRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_surveillance__service__pb2.WatchShardResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)

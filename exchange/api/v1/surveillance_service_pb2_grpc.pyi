@@ -128,3 +128,40 @@ class SurveillanceServiceServicer(metaclass=_abc_1.ABCMeta):
         """Returns a list."""
 
 def add_SurveillanceServiceServicer_to_server(servicer: SurveillanceServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...
+
+class ShardSurveillanceServiceStub:
+    """Served by the copy of the surveillance service on each shard but home, for the home copy."""
+
+    @_typing.overload
+    def __new__(cls, channel: _grpc.Channel) -> _Self: ...
+    @_typing.overload
+    def __new__(cls, channel: _aio.Channel) -> ShardSurveillanceServiceAsyncStub: ...
+    WatchShard: _grpc.StreamStreamMultiCallable[_surveillance_service_pb2.WatchShardRequest, _surveillance_service_pb2.WatchShardResponse]
+    """Runs this shard's detectors from the caller's checkpoint, for as long as the call lasts. The
+    content is private to copies of one release.
+    """
+
+@_typing.type_check_only
+class ShardSurveillanceServiceAsyncStub(ShardSurveillanceServiceStub):
+    """Served by the copy of the surveillance service on each shard but home, for the home copy."""
+
+    def __init__(self, channel: _aio.Channel) -> None: ...
+    WatchShard: _aio.StreamStreamMultiCallable[_surveillance_service_pb2.WatchShardRequest, _surveillance_service_pb2.WatchShardResponse]  # type: ignore[assignment]
+    """Runs this shard's detectors from the caller's checkpoint, for as long as the call lasts. The
+    content is private to copies of one release.
+    """
+
+class ShardSurveillanceServiceServicer(metaclass=_abc_1.ABCMeta):
+    """Served by the copy of the surveillance service on each shard but home, for the home copy."""
+
+    @_abc_1.abstractmethod
+    def WatchShard(
+        self,
+        request_iterator: _MaybeAsyncIterator[_surveillance_service_pb2.WatchShardRequest],
+        context: _ServicerContext,
+    ) -> _typing.Union[_abc.Iterator[_surveillance_service_pb2.WatchShardResponse], _abc.AsyncIterator[_surveillance_service_pb2.WatchShardResponse]]:
+        """Runs this shard's detectors from the caller's checkpoint, for as long as the call lasts. The
+        content is private to copies of one release.
+        """
+
+def add_ShardSurveillanceServiceServicer_to_server(servicer: ShardSurveillanceServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -47,6 +47,7 @@ class Service:
         before_move: takes a MovingStore, and adds what the service keeps beside the store.
         splits: although it `spans`, a copy also runs on each other shard and covers that one; see
             `Context.is_shard_copy`. Without `spans`, it runs only as such a copy.
+        stateless_copies: those copies store nothing.
     """
 
     run: Callable[[Any], Coroutine[Any, Any, None]]
@@ -68,6 +69,7 @@ class Service:
     schema: str = ""
     before_move: Callable[[Any], None] | None = None
     splits: bool = False
+    stateless_copies: bool = False
 
     @property
     def runs_per_shard(self) -> bool:

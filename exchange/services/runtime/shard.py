@@ -148,6 +148,11 @@ class Shard(Clients):
         return self._link.has_primary
 
     @property
+    def cluster_id(self) -> str:
+        """That of its nodes; "" if it has never answered."""
+        return self._link.latest.header.cluster_id
+
+    @property
     def heard_seq(self) -> int:
         """Its newest event at the last heartbeat; 0 if it has never answered."""
         return self._link.latest.last_seq

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
 from functools import partial
 
 import msgspec
 
-from exchange.model.versions.stored_format import Unreadable
-from exchange.services.runtime import Context, Position, Service
+from exchange.services.runtime import Context, Service
 from exchange.services.surveillance.thresholds import Thresholds
 
 
 class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Settings of the market surveillance service.
+    """Settings of the market surveillance service. Those of the home shard apply to all shards.
 
     Attributes:
         database: a PostgreSQL URL; "" = SQLite in the service's data directory.
@@ -35,23 +33,25 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 async def run(ctx: Context[Config]) -> None:
+    """Run the home copy, or a further shard's."""
+    from exchange.services.surveillance.shard_copy import run_shard_copy
+
+    await (run_shard_copy(ctx) if ctx.is_shard_copy else _run_home_copy(ctx))
+
+
+async def _run_home_copy(ctx: Context[Config]) -> None:
     """Detect and serve alerts. A configured database may be shared, so one copy writes."""
     from exchange.api.v1.surveillance_service_pb2 import DESCRIPTOR
     from exchange.files.documents import load
+    from exchange.services.surveillance.coverage import load_monitor
     from exchange.services.surveillance.detection.outliers import OutlierModel
-    from exchange.services.surveillance.monitoring.monitor import Monitor
     from exchange.services.surveillance.notifier import Notifier
     from exchange.services.surveillance.rewind import (
         cases_in_log,
         reconcile_cases,
         take_alerts_back,
     )
-    from exchange.services.surveillance.schema import (
-        ADDITIONS,
-        MIGRATIONS,
-        checkpoint,
-        save_checkpoint,
-    )
+    from exchange.services.surveillance.schema import ADDITIONS, MIGRATIONS
     from exchange.services.surveillance.servicer import SurveillanceServicer
     from exchange.services.surveillance.watcher import LiveSurveillance
 
@@ -64,17 +64,7 @@ async def run(ctx: Context[Config]) -> None:
     await store.extend(ADDITIONS)
     await ctx.rewind_store(store, partial(take_alerts_back, cases_in_log(ctx)))
     await reconcile_cases(ctx, store)
-    monitors = {}
-    for number in (shard.number for shard in ctx.shards):
-        try:
-            saved = await store.read(partial(checkpoint, shard=number))
-            monitors[number] = await asyncio.to_thread(Monitor, config.thresholds, saved, model)
-            del saved  # it is large, and this function runs as long as the service
-        except Unreadable as error:  # a replay raises the same alert ids, which are skipped
-            ctx.alarm("rebuilt", f"{error}. Rebuilding from the events")
-            monitors[number] = Monitor(config.thresholds, model=model)
-            clear = partial(save_checkpoint, shard=number, state=b"{}")
-            await store.write(clear, position={number: Position()})
+    monitors = {0: await load_monitor(ctx, store, 0, model)}
     watcher = LiveSurveillance(ctx, store, monitors, notifier)
     servicer = SurveillanceServicer(ctx, watcher)
     await ctx.serve_grpc(DESCRIPTOR.services_by_name["SurveillanceService"], servicer)
@@ -88,6 +78,8 @@ SERVICE = Service(
     summary="market abuse alerts and cases",
     default=True,
     spans=True,
+    splits=True,
+    stateless_copies=True,
     rebuilds=True,
     extra="compliance",
     needs=("sqlalchemy", "alembic", "aiohttp", "pyarrow"),

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import heapq
 from functools import partial
 from typing import Any
 
@@ -16,7 +15,7 @@ from exchange.model.versions.stored_format import decode_stored
 from exchange.rpc.call import Call
 from exchange.schedule.dates import ORDERS
 from exchange.services.runtime import Context, lookups
-from exchange.services.runtime.cluster.venue_directory import local_id, venue_id
+from exchange.services.runtime.cluster.venue_directory import local_id
 from exchange.services.runtime.peers.history_reading import with_archive
 from exchange.services.surveillance import watch_lists
 from exchange.services.surveillance.cases import (
@@ -98,16 +97,8 @@ class SurveillanceServicer:
     ) -> pb.ListAnomalyScoresResponse:
         """The highest scores."""
         directory, accounts = self._ctx.directory, self._accounts(request.member)
-        async with self._watcher.busy:
-            scores = [
-                (*one.score, one.owner, venue_id(shard, market.instrument_id), len(one.baseline))
-                for shard, monitor in self._watcher.monitors.items()
-                for market in monitor.state.markets.values()
-                for one in market.traders.values()
-                if one.score and (not accounts or one.owner in accounts)
-            ]
         response = pb.ListAnomalyScoresResponse()
-        for score, feature, owner, instrument, minutes in heapq.nlargest(100, scores):
+        for score, feature, owner, instrument, minutes in await self._watcher.scores(accounts):
             response.scores.add(
                 account=account_label(directory, owner),
                 symbol=directory.symbol(instrument),
@@ -142,6 +133,8 @@ class SurveillanceServicer:
             elif not request.remove and not (known and known.value == value):
                 await ctx.client.put_record(space, key, value)
         await ctx.sync()
+        if name == "owners":
+            await self._watcher.share_owners()
         what = f"{'removed' if request.remove else 'stored'} {len(values)} {name}"
         ctx.audit("action", call.principal, "ImportWatchList", what)
         return pb.ImportWatchListResponse()

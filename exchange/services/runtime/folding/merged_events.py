@@ -124,7 +124,8 @@ class _ShardReader:
             taken.append((ts_ns, self.shard.number, batch := self.batches.popleft()))
             self._bytes -= len(batch.raw)
         if taken:
-            self.passed = Position(batch.head.last_seq, batch.head.ts_ns)
+            last = taken[-1][2].head
+            self.passed = Position(last.last_seq, last.ts_ns)
             self.was_left_out = False
         if not self.batches:
             self.passed = self.received

@@ -21,7 +21,7 @@ _disk_host = lru_cache(maxsize=256)(disk_host)
 
 def data_places(ctx: Context[Any], service: Service) -> list[DataPlace]:
     """From the configuration, so a standby reports the store that it would open."""
-    if not service.has_database:
+    if not service.has_database or (ctx.is_shard_copy and service.stateless_copies):
         return []
     url: str = ctx.config.database
     is_original = service.keeps_originals or not service.rebuilds

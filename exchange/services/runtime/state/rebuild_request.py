@@ -7,6 +7,7 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from exchange.api.v1.runtime_service_pb2 import ServiceStatus
+from exchange.api.v1.shard_service_pb2 import GetShardsRequest
 from exchange.client import AsyncClient, NotFoundError
 from exchange.errors import OperatorFault
 from exchange.feeds.refdata.records import UnreadableRecord, decode_record
@@ -60,6 +61,10 @@ async def rebuild_service(
             raise OperatorFault(f"{name} is not running; start it, then ask again")
         return [one for one in copies if one.state not in _IDLE]
 
+    if load_service(name).stateless_copies:
+        venue = await client.call(GetShardsRequest())
+        if any(shard.number and shard.name == venue.own for shard in venue.shards):
+            raise OperatorFault(f"{name} has no state on {venue.own}; rebuild it on the home shard")
     while not (copies := await active()):  # noqa: ASYNC110 - a standby is about to take over
         await asyncio.sleep(POLL_S)
     restarts = {one.instance: one.restarts for one in copies}

@@ -71,6 +71,16 @@ _TERMS = (
 _CLOSING = {Phase.CLOSING_AUCTION, Phase.POST_CLOSE, Phase.CLOSED}
 
 
+def baselines_of(source: Market, instrument_id: int) -> Market:
+    """A market with only the typical sizes and rates of another."""
+    market = Market(instrument_id, order_count=source.order_count, log_size=source.log_size)
+    for owner, one in source.traders.items():
+        market.traders[owner] = Trader(
+            owner, one.active_ns, usual_cancels=one.usual_cancels, baseline=[*one.baseline]
+        )
+    return market
+
+
 class Monitor(Tracker):
     """Runs all streaming market abuse detectors on a shard's events.
 
@@ -95,15 +105,14 @@ class Monitor(Tracker):
         """Take over the list of related accounts."""
         self._owners.relate(directory)
 
+    def set_owners(self, owners: dict[str, bytes]) -> None:
+        """As `relate`, from the values of the list's records."""
+        self._owners.set_list(owners)
+
     def inherit(self, instrument_id: int, source: Market) -> None:
         """Begin a new instrument with the baselines that it has on another shard."""
         if instrument_id not in self.state.markets:
-            market = Market(instrument_id, order_count=source.order_count, log_size=source.log_size)
-            for owner, one in source.traders.items():
-                market.traders[owner] = Trader(
-                    owner, one.active_ns, usual_cancels=one.usual_cancels, baseline=[*one.baseline]
-                )
-            self.state.markets[instrument_id] = market
+            self.state.markets[instrument_id] = baselines_of(source, instrument_id)
 
     def save(self) -> bytes:
         """The state, for the constructor."""

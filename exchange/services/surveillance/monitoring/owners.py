@@ -34,9 +34,12 @@ class BeneficialOwners:
 
     def relate(self, directory: Directory) -> None:
         """Take over the list of related accounts."""
-        owners = {key: one.value for key, one in directory.records.items(OWNERS)}
+        self.set_list({key: one.value for key, one in directory.records.items(OWNERS)})
+
+    def set_list(self, owners: dict[str, bytes]) -> None:
+        """As `relate`, from the values of the list's records."""
         if owners != self.state.owners:
-            self.state.owners, self._groups = owners, None
+            self.state.owners, self._groups = dict(owners), None
 
     def apply(self, event: RecordChanged) -> None:
         """Follow a change of the list of owners or of a customer's sub-accounts."""
