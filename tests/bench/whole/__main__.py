@@ -1,11 +1,11 @@
 """Start `exchange up` and load it from many sessions, one order per message.
 
-This build, release 0.3.0 and a contender such as the floor (floor.cpp) take turns, each alone on
+This build, release 0.4.0 and a contender such as the floor (floor.cpp) take turns, each alone on
 the machine. The release comes from LOCKSTEP_RELEASED_BUILD, or is built from git history. Needs
 Linux and g++, and for one row libquickfix-dev.
 
     python -m tests.bench.whole
-    python -m tests.bench.whole curve --recommended --runs 3 --plot latency.svg
+    python -m tests.bench.whole curve --recommended --alone --runs 3 --plot latency.svg
     python -m tests.bench.whole sustained --alone --rate 20000 --seconds 10
 """
 
@@ -36,7 +36,10 @@ def parse(arguments):
     add = parser.add_argument
     add("rows", nargs="*", metavar="ROW", help="default: all")
     add("--alone", action="store_true", help="leave the release out")
-    add("--recommended", action="store_true", help="edition 0.4, keys and cash accounts; alone")
+    add("--recommended", action="store_true", help="the newest edition, keys and cash accounts")
+    add(
+        "--fix-database", metavar="URL", help="an empty PostgreSQL database for FIX; one run, alone"
+    )
     add("--plot", type=Path, metavar="SVG", help="draw the row `curve`")
     add("--runs", type=int, default=1, help="of each row; the medians are reported")
     add("--seconds", type=float, help="of each measurement")
@@ -52,7 +55,11 @@ def parse(arguments):
         parser.error("--plot needs the row curve")
     options.setup = SETUPS.get(options.setup)
     if options.recommended:
-        options.setup, options.alone = (options.setup or RECOMMENDED)._replace(funded=True), True
+        options.setup = (options.setup or RECOMMENDED)._replace(funded=True)
+    if options.fix_database:
+        settings = (f"fix.database = {json.dumps(options.fix_database)}",)
+        options.setup = (options.setup or RECOMMENDED)._replace(service_settings=settings)
+        options.alone = True
     options.builds = {THIS: None} | ({} if options.alone else {RELEASE: optimised_tree(RELEASE)})
     return options
 

@@ -1,6 +1,6 @@
-// Sends orders for ABC to a port on loopback, one session per login, and prints one line of JSON.
+// Sends orders to a port on loopback, one session per login, and prints one line of JSON.
 //
-//   load ouch|fix|rest|grpc PORT SECONDS RATE WINDOW BATCH ORDERS new|maker USER:PASSWORD...
+//   load ouch|fix|rest|grpc PORT SECONDS RATE WINDOW BATCH ORDERS new|maker SYMBOL USER:PASSWORD...
 //
 // RATE > 0 is an open loop: so many orders a second, each timed from when it was due. With RATE 0
 // each session keeps WINDOW messages in flight; with WINDOW 0 too, the sessions take turns and one
@@ -91,7 +91,8 @@ class Load {
         limit_(std::atol(arguments[7]) ? std::atol(arguments[7]) : LONG_MAX),
         is_maker_(arguments[8] == string("maker")) {
     if (is_maker_ && arguments[1] != string("ouch")) fail("the maker's mix needs OUCH");
-    for (const char* login : arguments.subspan(9)) {
+    symbol = arguments[9];
+    for (const char* login : arguments.subspan(10)) {
       size_t number = connections_.size();
       Connection& one = connections_.emplace_back(Connection{connect_to(std::atoi(arguments[2])), number % 2 == 0,
                                                              open_session(arguments[1], run_, number, login)});
@@ -210,7 +211,7 @@ class Load {
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc < 10) fail("usage: load PROTOCOL PORT SECONDS RATE WINDOW BATCH ORDERS MIX USER:PASSWORD...");
+  if (argc < 11) fail("usage: load PROTOCOL PORT SECONDS RATE WINDOW BATCH ORDERS MIX SYMBOL USER:PASSWORD...");
   prctl(PR_SET_TIMERSLACK, 1);
   Load({argv, size_t(argc)}).run();
 }

@@ -45,6 +45,7 @@ class Load(NamedTuple):
     batch: int = 1
     orders: int = 0
     mix: str = "new"
+    symbol: str = "ABC"
 
 
 class Result(NamedTuple):
@@ -81,7 +82,7 @@ def program(name, flags=("-std=c++20", "-Wall", "-Wextra")):
 def started(load, port, logins):
     """The running client; `result_of` waits for it."""
     numbers = (port, load.seconds, load.rate, load.window, load.batch, load.orders)
-    command = [program("load"), load.protocol, *map(str, numbers), load.mix, *logins]
+    command = [program("load"), load.protocol, *map(str, numbers), load.mix, load.symbol, *logins]
     with subprocess.Popen(command, stdout=subprocess.PIPE) as client:
         try:
             yield client

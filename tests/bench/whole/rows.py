@@ -6,6 +6,8 @@ import math
 import time
 from functools import partial
 
+from tests.bench.figures import percentile
+from tests.bench.whole.itch_delays import itch_delays_ms
 from tests.bench.whole.programs import (
     HAS_QUICKFIX,
     Load,
@@ -13,16 +15,19 @@ from tests.bench.whole.programs import (
     running_floor,
     running_grpc_floor,
 )
+from tests.bench.whole.sharded import SHARDED, venue_wide_cpu_us
 from tests.bench.whole.venue import Setup, running
 
-THIS, RELEASE, FLOOR = "this build", "0.3.0", "floor"
+THIS, RELEASE, FLOOR = "this build", "0.4.0", "floor"
 PROTOCOLS = ("ouch", "grpc", "rest", "fix")
 FIRST_RATES = {"ouch": 8000, "grpc": 2000, "rest": 1500, "fix": 1000}
 PROBE_S, SUSTAINED_S, WARM_UP_S = 4, 30, 0.3
 PRECISION = 1.15
 STEP = 1.4
 LONG_PRECISION = 1.2
-P99_MS_MAX = 500
+P99_MS_MAX, LOW_P99_MS_MAX = 500, 10
+SYNCED_FIX = Setup(service_settings=("fix.fsync = true",))
+WAITING_SESSIONS = 24
 RATE_MIN = 50
 CURVE_RATES = (250, 500, 1000, 2000, 4000, 8000, 16_000, 32_000)
 
@@ -81,30 +86,22 @@ def _attempt(name, venue, load):
         return None, None
 
 
-def _is_served(load, result):
-    return not result.refused and result.p99_ms < P99_MS_MAX and result.rate > 0.95 * load.rate
+def _is_served(load, result, p99_ms_max=P99_MS_MAX):
+    return not result.refused and result.p99_ms < p99_ms_max and result.rate > 0.95 * load.rate
 
 
-def _holds(name, venue, load):
+def _holds(name, venue, load, p99_ms_max):
     result, watch = _attempt(name, venue, load)
-    return bool(result) and _is_served(load, result) and not watch.behind()
+    return bool(result) and _is_served(load, result, p99_ms_max) and not watch.behind()
 
 
-def _search(name, venue, load):
+def _search(holds, rate):
     """The highest rate that holds for a short probe: double, then bisect."""
-    low, high, rate = 0, math.inf, load.rate
+    low, high = 0, math.inf
     while high > PRECISION * low and rate >= RATE_MIN:
-        if _holds(name, venue, load._replace(rate=rate)):
-            low = rate
-        else:
-            high = rate
+        low, high = (rate, high) if holds(rate) else (low, rate)
         rate = 2 * low if high == math.inf else math.sqrt(low * high) or high / 2
     return low
-
-
-def _holds_long(name, tree, setup, rate, *, directory, load):
-    with running(tree, setup, directory) as venue:
-        return _holds(name, venue, load._replace(rate=rate))
 
 
 def _settle(holds, rate):
@@ -116,19 +113,76 @@ def _settle(holds, rate):
     return low
 
 
-def sustained(options):
-    """Orders a second for 30 s, with none refused, p99 under 0.5 s and every lag bounded."""
+def _highest_rate(options, name, setup, load, p99_ms_max):
+    def holds(venue, seconds, rate):
+        return _holds(name, venue, load._replace(seconds=seconds, rate=rate), p99_ms_max)
+
+    def holds_on_new_venue(rate):
+        with running(options.builds[name], setup, options.directory) as venue:
+            return holds(venue, load.seconds, rate)
+
+    if options.rate:
+        return options.rate * holds_on_new_venue(options.rate)
+    with running(options.builds[name], setup, options.directory) as venue:
+        rate = _search(partial(holds, venue, PROBE_S), FIRST_RATES[load.protocol])
+    return _settle(holds_on_new_venue, rate)
+
+
+def _highest_rates(options, p99_ms_max):
     (setup,) = _setups(options, Setup())
     for protocol in options.protocols or ["ouch"]:
-        for name, tree in options.builds.items():
-            load = Load(protocol, options.seconds or SUSTAINED_S, options.rate)
-            if not options.rate:
-                with running(tree, setup, options.directory) as venue:
-                    probe = Load(protocol, PROBE_S, FIRST_RATES[protocol])
-                    load = load._replace(rate=_search(name, venue, probe))
-            holds = partial(_holds_long, name, tree, setup, directory=options.directory, load=load)
-            rate = load.rate * holds(load.rate) if options.rate else _settle(holds, load.rate)
-            yield f"{protocol} orders/s for {load.seconds:g} s ({setup})", name, rate, RELEASE
+        load = Load(protocol, options.seconds or SUSTAINED_S)
+        figure = f"{protocol} orders/s for {load.seconds:g} s, p99 under {p99_ms_max} ms ({setup})"
+        for name in options.builds:
+            yield figure, name, _highest_rate(options, name, setup, load, p99_ms_max), RELEASE
+
+
+def sustained(options):
+    """Orders a second for 30 s, with none refused, p99 under 0.5 s and every lag bounded."""
+    return _highest_rates(options, P99_MS_MAX)
+
+
+def low_latency(options):
+    """The same with a p99 under 10 ms."""
+    return _highest_rates(options, LOW_P99_MS_MAX)
+
+
+def itch(options):
+    """From an order's log time to its ITCH message, beside the round trip of its OUCH answer."""
+    (setup,) = _setups(options, Setup())
+    load = Load("ouch", options.seconds or 6, options.rate or 1000)
+    for name, venue in _venues(options, setup):
+        venue.run_unwatched(load._replace(seconds=min(load.seconds, 2)))
+        with itch_delays_ms(venue.endpoints()["itch"]) as delays:
+            result = venue.run_unwatched(load)
+        print(f"  {name}, ouch: {result}")
+        for label, share, answer_ms in (("p50", 0.5, result.p50_ms), ("p99", 0.99, result.p99_ms)):
+            figure = f"{label} ms at {load.rate:,.0f}/s, {name}"
+            yield figure, "OUCH", answer_ms, "OUCH"
+            yield figure, "ITCH", percentile(sorted(delays), share), "OUCH"
+
+
+def fix_ouch(options):
+    """FIX beside OUCH: latency at 500 orders a second, and the rate of 24 sessions that wait."""
+    (setup,) = _setups(options, SYNCED_FIX)
+    for name, venue in _venues(options, setup):
+        for protocol in ("OUCH", "FIX"):
+            load = Load(protocol.lower(), options.seconds or 4, sessions=WAITING_SESSIONS)
+            paced, _ = _measure(name, venue, load._replace(rate=options.rate or 500))
+            yield f"p50 ms at {options.rate or 500:,.0f}/s, {name}", protocol, paced.p50_ms, "OUCH"
+            closed, _ = _measure(name, venue, load)
+            yield f"orders/s of sessions that wait, {name}", protocol, closed.rate, "OUCH"
+            venue.catch_up()
+
+
+def shards(options):
+    """CPU time per order of the busiest venue-wide service, on four shards with the maker's mix."""
+    load = Load("ouch", options.seconds or 10, options.rate or 1000, sessions=8, mix="maker")
+    for name, venue in _venues(options, SHARDED):
+        for loaded, spent_us in venue_wide_cpu_us(venue, load):
+            print(f"  {name}, {loaded}, us: {_listed(spent_us)}")
+            figure = f"CPU us per order of the busiest venue-wide service, {loaded}"
+            yield figure, name, max(spent_us.values()), RELEASE
 
 
 def cpu(options):
@@ -260,7 +314,7 @@ def curve(options):
 
 def fix_fsync(options):
     """FIX with `fix.fsync`, which edition 0.4 turns on, and without it."""
-    for name, setup in (("without", Setup()), ("with fsync", Setup(fix_fsync=True))):
+    for name, setup in (("without", Setup()), ("with fsync", SYNCED_FIX)):
         with running(None, setup, options.directory) as venue:
             load = Load("fix", options.seconds or 5, options.rate or 500)
             paced, _ = _measure(name, venue, load)
@@ -289,7 +343,8 @@ def idle(options):
 ROWS = {
     row.__name__.replace("_", "-"): row
     for row in (
-        *(sustained, cpu, light_load, fix_rate, fix_quickfix, rest_rate, grpc_rate),
+        *(sustained, low_latency, itch, fix_ouch, shards),
+        *(cpu, light_load, fix_rate, fix_quickfix, rest_rate, grpc_rate),
         *(fix_beside, fix_fsync, ouch_tail, protocols, curve, idle),
     )
 }

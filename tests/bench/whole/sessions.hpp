@@ -32,6 +32,9 @@ inline size_t from_big_endian(string_view text) {
   return number;
 }
 
+// The symbol of all orders.
+inline string symbol;
+
 // A new order, or for OUCH also a replace of the order `replaces`, or a cancel of the order `id`.
 struct Order {
   string id;
@@ -95,7 +98,7 @@ class Ouch : public Session {
         packet("UU" + padded(order.replaces, TOKEN_BYTES) + token + shares + terms + "YN" + zero);
         expected_.push_back('U' + token);
       } else {
-        packet("UO" + token + (order.buys ? "B" : "S") + shares + "ABC     " + terms + "    YAN" + zero + "NN");
+        packet("UO" + token + (order.buys ? "B" : "S") + shares + padded(symbol, 8) + terms + "    YAN" + zero + "NN");
         expected_.push_back('A' + token);
       }
     }
@@ -148,7 +151,7 @@ class Fix : public Session {
 
   void send(std::span<const Order> orders) override {
     for (const Order& order : orders)
-      message("D", "11=" + order.id + "|55=ABC|54=" + (order.buys ? "1" : "2") + "|38=" + to_string(order.qty) +
+      message("D", "11=" + order.id + "|55=" + symbol + "|54=" + (order.buys ? "1" : "2") + "|38=" + to_string(order.qty) +
                        "|40=2|44=" + order.price() + "|59=" + (order.rests ? "0" : "3") + "|60=" + timestamp() + "|");
   }
 
@@ -200,7 +203,7 @@ class Rest : public Session {
 
   void send(std::span<const Order> orders) override {
     for (const Order& order : orders) {
-      string body = string(R"({"symbol":"ABC","side":")") + (order.buys ? "BUY" : "SELL") + R"(","quantity":")" +
+      string body = R"({"symbol":")" + symbol + R"(","side":")" + (order.buys ? "BUY" : "SELL") + R"(","quantity":")" +
                     to_string(order.qty) + R"(","price":")" + order.price() + R"(","timeInForce":")" +
                     (order.rests ? "DAY" : "IOC") + R"(","clientOrderId":")" + order.id + "\"}";
       out += "POST /api/v1/orders HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " + token_ +
@@ -241,7 +244,7 @@ class Grpc : public Session {
   void send(std::span<const Order> orders) override {
     string request;
     for (const Order& order : orders)
-      request += nested(2, nested(2, nested(1, order.id) + nested(2, "ABC") + number(3, order.buys ? 1 : 2) +
+      request += nested(2, nested(2, nested(1, order.id) + nested(2, symbol) + number(3, order.buys ? 1 : 2) +
                                          number(4, 2) + number(5, order.rests ? 1 : 3) + number(6, order.qty) +
                                          number(7, order.cents * 10'000'000L)));
     message(request);

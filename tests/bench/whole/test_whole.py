@@ -36,7 +36,7 @@ def test_every_protocol_and_the_floor_accept_all_orders(tmp_path, capsys):
 @pytest.mark.slow
 @pytest.mark.timeout(300)
 def test_the_curve_of_the_recommended_venue_is_drawn(tmp_path, capsys):
-    rows = ["curve", "--recommended", "--setup=single", "--seconds=0.2", "--rate=250"]
+    rows = ["curve", "--recommended", "--alone", "--setup=single", "--seconds=0.2", "--rate=250"]
     main([*rows, f"--plot={tmp_path}/curve.svg", f"--directory={tmp_path}"])
 
     assert capsys.readouterr().out.count(", 0 of ") == len(PROTOCOLS)

@@ -26,6 +26,7 @@ from cli.local.ports import free_ports
 from exchange.api.v1.runtime_service_pb2 import HeartbeatRequest
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
 from exchange.client import Client
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.bench.whole.programs import result_of, started
 from tests.released_build import ROOT
 
@@ -35,9 +36,10 @@ FUNDED = tuple(f"firm{number}" for number in range(8))
 
 
 class Setup(NamedTuple):
-    """`funded`: authentication, edition 0.4 and cash accounts. `settings`: lines of node.toml.
+    """`funded`: authentication, the build's newest edition and cash accounts.
 
-    `gateway`: a service that runs alone, where `services` is off. `fix_fsync`: as in edition 0.4.
+    `settings`, `service_settings`: lines of node.toml and of services.toml.
+    `gateway`: a service that runs alone, where `services` is off.
     """
 
     single: bool = False
@@ -45,11 +47,12 @@ class Setup(NamedTuple):
     funded: bool = False
     settings: tuple[str, ...] = ()
     gateway: str = ""
-    fix_fsync: bool = False
+    service_settings: tuple[str, ...] = ()
+    shards: int = 0
 
     def __str__(self):
         nodes = "one node" if self.single else "cluster"
-        nodes += " of edition 0.4" * self.funded
+        nodes += " of the newest edition" * self.funded
         if self.gateway:
             return f"{nodes}, only {self.gateway}"
         return f"{nodes}, {'default' if self.services else 'no'} services"
@@ -62,7 +65,9 @@ SETUPS = {
     "bare-single": Setup(single=True, services=False),
 }
 RECOMMENDED = Setup(funded=True)
-"""The venue that the manual describes. Release 0.3.0 cannot run it."""
+"""The venue that the manual describes."""
+
+RELEASED_EDITION = "0.4"
 
 
 class WatchWithDr(LagWatch):
@@ -141,6 +146,9 @@ class Venue:
                 raise TimeoutError(f"{late[0].name} is at event {late[0].seq} of {last_seq}")
             time.sleep(0.2)
 
+    def endpoints(self):
+        return json.loads((self.data / "services.json").read_text())
+
     def pids(self):
         return {_name(process): process.pid for process in self._supervisor.children()}
 
@@ -170,14 +178,9 @@ class Venue:
         if protocol == "grpc":
             endpoint = self._primary
         elif protocol == "ouch":
-            with grpc.insecure_channel(self._primary) as channel:
-                ask, metadata = RuntimeServiceStub(channel).Heartbeat, [("lockstep-operator", "b")]
-                if token := local_token(self.data):
-                    metadata = [("authorization", f"Bearer {token}")]
-                endpoint = ask(HeartbeatRequest(instance="bench"), metadata=metadata).ouch_endpoint
+            endpoint = ouch_endpoint(self._primary, self.data)
         else:
-            endpoints = json.loads((self.data / "services.json").read_text())
-            endpoint = endpoints["http" if protocol == "rest" else protocol]
+            endpoint = self.endpoints()["http" if protocol == "rest" else protocol]
         return int(endpoint.rstrip("/").rpartition(":")[2])
 
     def _logins(self, load):
@@ -188,6 +191,15 @@ class Venue:
         if load.protocol == "ouch":
             return [f"{key.ouch_username}:{key.ouch_password}" for key in keys[: load.sessions]]
         return [f"{key.key}:{key.secret}" for key in keys[: load.sessions]]
+
+
+def ouch_endpoint(primary, data):
+    metadata = [("lockstep-operator", "b")]
+    if token := local_token(data):
+        metadata = [("authorization", f"Bearer {token}")]
+    with grpc.insecure_channel(primary) as channel:
+        ask = RuntimeServiceStub(channel).Heartbeat
+        return ask(HeartbeatRequest(instance="bench"), metadata=metadata).ouch_endpoint
 
 
 def _name(process):
@@ -214,15 +226,16 @@ def running(tree, setup, directory):
     """`exchange up` of the source tree `tree`, or of this one for None."""
     exchange = ["env", f"PYTHONPATH={tree or ROOT}", sys.executable, "-P", "-m", "cli.exchange"]
     flags = ["--single"] * setup.single + ["--no-services"] * (not setup.services)
-    flags += ["--auth", "--edition=0.4"] * setup.funded
+    flags += ["--auth", f"--edition={RELEASED_EDITION if tree else NEWEST_EDITION}"] * setup.funded
+    flags += [f"--shards={setup.shards}"] * bool(setup.shards)
     with tempfile.TemporaryDirectory(dir=directory) as folder:
         data, began = Path(folder, "data"), time.monotonic()
         for node in lay_out(data, 0) if setup.settings else ():
             with edited(node.config) as document:
                 _merge(document, tomllib.loads("\n".join(setup.settings)))
-        if setup.fix_fsync:
+        if setup.service_settings:
             data.mkdir(exist_ok=True)
-            (data / "services.toml").write_text("[fix]\nfsync = true\n")
+            (data / "services.toml").write_text("\n".join(setup.service_settings))
         try:
             subprocess.check_output(
                 [*exchange, "up", "--detach", "--port=0", "--data", data, *flags]
@@ -230,7 +243,7 @@ def running(tree, setup, directory):
             start_s = time.monotonic() - began
             with Client(read_endpoint(data).endpoint, timeout=60, **credentials(data)) as client:
                 venue = Venue(data, client, start_s)
-                if setup.funded:
+                if setup.funded and not setup.shards:
                     venue.fund()
                 with venue.gateway(exchange, setup.gateway) if setup.gateway else nullcontext():
                     yield venue
