@@ -3,7 +3,7 @@
 The listener learns of a commit:
 
 - on a primary, at once.
-- on a follower, at the next tick if it has subscribers, otherwise after APPLY_AFTER_NS.
+- on a follower, at the next tick if it has live subscribers, otherwise after APPLY_AFTER_NS.
 - on a follower whose primary is gone or handing over, at once, since it may soon lead.
 
 Threads: any thread may read the attributes and call `listen`. `Replicator` calls the rest, under
@@ -32,7 +32,7 @@ class PublishedLog:
         is_cut_off: this node is an isolated primary that would not learn of a takeover.
         is_held: sequencing is suspended for a planned switch.
         pause: why commits are paused for lack of a second copy, or "".
-        is_read: set by the consumer while this node has subscribers to its events.
+        is_read: set by the consumer while this node has subscribers that want each event soon.
         why_no_grant: what stood against a grant at the last tick, or "".
     """
 

@@ -288,8 +288,9 @@ class NodeConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         codec: the order session codec: "auto" (native where it is built), "python" or "native".
         order_path: "auto" (the native path where it is built), "python", or "native", with which
             a node that lacks it does not start.
-        link_listen: HOST:PORT of the binary link for the venue's gateways; beyond loopback it needs
-            `[tls]`. "auto" = a free port on loopback; "off" or "" = none, and gateways use gRPC.
+        link_listen: HOST:PORT of the binary links for the venue's gateways and feeds; beyond
+            loopback it needs `[tls]`. "auto" = a free port on loopback; "off" or "" = none, and
+            they use gRPC.
         durability: with "sync", an acknowledged entry survives power loss. The obsolete value
             "metasync_off" is treated as "sync", with a warning.
         log_map_bytes: maximum size of the log file; by default only the disk limits it.

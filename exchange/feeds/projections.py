@@ -15,6 +15,7 @@ from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.index.retired import RetiredLookup
 from exchange.feeds.market.indications import IndicationFeed
 from exchange.feeds.market.order_books import OrderBooks
+from exchange.feeds.market.public_market import ORDER_FLOW
 from exchange.feeds.market.status_feed import StatusFeed
 from exchange.feeds.market.trades import TradeFeed
 from exchange.feeds.members.executions import ExecutionFeed
@@ -95,6 +96,16 @@ class Projections:
         """End all subscriptions."""
         for feed in self._live:
             feed.close()
+
+    def allowed_delay_s(self, *, only_order_flow: bool) -> float:
+        """How long new events may wait to be folded before a subscriber would notice."""
+        if any(feed.subscriber_count for feed in (self.books, self.executions, self.trades)):
+            return 0.0
+        rare_count = self.trading_status.subscriber_count + self.indications.subscriber_count
+        if rare_count and not only_order_flow:
+            return 0.0
+        mask = ORDER_FLOW.mask if only_order_flow else -1
+        return self.events.allowed_delay_s(mask, self.history.last_seq)
 
     @property
     def subscriber_count(self) -> int:

@@ -198,13 +198,13 @@ class NodeApiServer:
             lambda: self._ouch.endpoint if self._ouch else "",
             self._config.expected_services,
         )
-        self._events = EventServicer(
-            core, credentials.access_log, self._replay, heartbeat_s=heartbeat_s
-        )
         bounds = SessionBounds(limits.session_commands, limits.message_bytes)
         if core.native is not None and self._config.link_listen:
             self._links = LinkListener(core, core.native, self._config, self._shutdown)
         offer = self._links.offer if self._links else None
+        self._events = EventServicer(
+            core, credentials.access_log, self._replay, heartbeat_s=heartbeat_s, links=self._links
+        )
         orders = OrderServicer(core, codec, bounds, heartbeat_s=heartbeat_s, offer=offer)
         gate, approvals, shards = KycGate(core), Approvals(core), ShardGuard(core)
         servicers: Servicers = {

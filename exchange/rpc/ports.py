@@ -218,6 +218,10 @@ class Links(Protocol):
     def count(self) -> int:
         """How many are connected."""
 
+    @property
+    def event_link_count(self) -> int:
+        """How many more carry events."""
+
     def read_by(self, loop: Any) -> None:
         """Leave their input to the loop of a grant, or with None take it back."""
 

@@ -16,13 +16,14 @@ from typing import TypeVar
 import msgspec
 
 from exchange.engine.port import Engine
-from exchange.errors import check
+from exchange.errors import InvariantViolation
 from exchange.model.batches.batch import EventBatch
 from exchange.model.wire.codec import BatchStatus
 from exchange.sequencer.ports import ReplicatedLog
 from exchange.sequencer.sequencer import Draft
 
 T = TypeVar("T")
+NativeApply = Callable[[tuple[bytes, ...]], list[tuple[bytes, bytes, int]]]
 
 UNDELIVERED_ENTRIES = 4096
 UNDELIVERED_BYTES = 64 << 20
@@ -47,6 +48,7 @@ class Applier:
     Args:
         deliver: takes consecutive entries with their events; must not block.
         engine_lock: the native loop's, if the node has one.
+        apply_natively: applies several entries in one call, as `MarketContext.apply`.
 
     Attributes:
         applied_index: newest entry applied.
@@ -62,7 +64,10 @@ class Applier:
         lock: threading.Lock,
         deliver: Callable[[list[AppliedEntry]], None],
         engine_lock: AbstractContextManager[object] | None = None,
+        *,
+        apply_natively: NativeApply | None = None,
     ) -> None:
+        self._apply_natively = apply_natively
         self.applied_index = engine.applied_index
         self.timer_ns = engine.next_timer_ns()
         self._engine = engine
@@ -124,7 +129,7 @@ class Applier:
     # Delivering under the lock means that no query sees a state ahead of the delivered events.
     def _apply_run(self, drafts: Sequence[Draft]) -> None:
         with self._engine_lock:
-            run = list(map(self._feed, drafts))
+            run = self._feed_all(drafts)
             with self._lock:
                 self.resume()
                 self.count(run)
@@ -136,18 +141,29 @@ class Applier:
         for applied in run:
             self._log.applied(applied.draft.log_index, applied.events_digest)
 
+    def _feed_all(self, drafts: Sequence[Draft]) -> list[AppliedEntry]:
+        """Entries from the log need no stage times, so the engine gets them in one call."""
+        if self._apply_natively is None or any(draft.submissions for draft in drafts):
+            return list(map(self._feed, drafts))
+        try:
+            rows = self._apply_natively(tuple(draft.entry for draft in drafts))
+        except RuntimeError as error:
+            raise InvariantViolation("NATIVE_ENGINE", what=str(error)) from error
+        return [_checked(draft, *row) for draft, row in zip(drafts, rows, strict=True)]
+
     def _feed(self, draft: Draft) -> AppliedEntry:
         draft.times.committed = time.monotonic_ns()
-        batch = EventBatch(self._engine.apply(draft.entry))
+        raw = self._engine.apply(draft.entry)
         draft.times.matched = time.monotonic_ns()
-        head = batch.head
-        check(
-            head.status == BatchStatus.APPLIED and head.log_index == draft.log_index,
-            "ENTRY_NOT_APPLIED",
-            log_index=draft.log_index,
-            status=head.status,
-        )
-        return AppliedEntry(draft, batch, self._engine.events_digest(), self._engine.rules_version)
+        return _checked(draft, raw, self._engine.events_digest(), self._engine.rules_version)
+
+
+def _checked(draft: Draft, raw: bytes, events_digest: bytes, rules_version: int) -> AppliedEntry:
+    batch = EventBatch(raw)
+    head = batch.head
+    if head.status != BatchStatus.APPLIED or head.log_index != draft.log_index:
+        raise InvariantViolation("ENTRY_NOT_APPLIED", log_index=draft.log_index, status=head.status)
+    return AppliedEntry(draft, batch, events_digest, rules_version)
 
 
 def _size(run: Sequence[AppliedEntry]) -> int:

@@ -105,7 +105,10 @@ class Committer:
         self._to = to
         self._lock = lock = threading.Lock()
         self._workers = WorkerPool("committer", WORKERS, self._work, lock)
-        self._applier = Applier(engine, log, lock, to.deliver, native.market if native else None)
+        market = native.market if native else None
+        self._applier = Applier(
+            engine, log, lock, to.deliver, market, apply_natively=market.apply if market else None
+        )
         self._writer = EntryWriter(
             sequencer, log, clock, lock, abandon=to.abandon, first_of_epoch=first_of_epoch
         )

@@ -216,6 +216,7 @@ SERVICE_OF = {
     'MoveHouseFunds': 'AccountingService',
     'MoveMargin': 'PerpetualService',
     'OpenAccount': 'CustomerAccountService',
+    'OpenEventLink': 'EventService',
     'OpenSession': 'AdminService',
     'OrderChannel': 'OrderService',
     'OrderSession': 'OrderService',

@@ -1,5 +1,6 @@
 from exchange.api.v1 import common_pb2 as _common_pb2
 from exchange.api.v1 import options_pb2 as _options_pb2
+from exchange.api.v1 import order_service_pb2 as _order_service_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
@@ -55,6 +56,20 @@ class ReplayEventsResponse(_message.Message):
     header: _common_pb2.ResponseHeader
     page: SubscribeEventsResponse
     def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., page: _Optional[_Union[SubscribeEventsResponse, _Mapping]] = ...) -> None: ...
+
+class OpenEventLinkRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class OpenEventLinkResponse(_message.Message):
+    __slots__ = ("header", "link", "seq")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    LINK_FIELD_NUMBER: _ClassVar[int]
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ResponseHeader
+    link: _order_service_pb2.LinkOffer
+    seq: int
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., link: _Optional[_Union[_order_service_pb2.LinkOffer, _Mapping]] = ..., seq: _Optional[int] = ...) -> None: ...
 
 class SubscribeAccessEventsRequest(_message.Message):
     __slots__ = ("after", "packed")

@@ -45,6 +45,11 @@ class EventServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_runtime__service__pb2.ReplayEventsRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_runtime__service__pb2.ReplayEventsResponse.FromString,
                 _registered_method=True)
+        self.OpenEventLink = channel.unary_stream(
+                '/exchange.api.v1.EventService/OpenEventLink',
+                request_serializer=exchange_dot_api_dot_v1_dot_runtime__service__pb2.OpenEventLinkRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_runtime__service__pb2.OpenEventLinkResponse.FromString,
+                _registered_method=True)
         self.SubscribeAccessEvents = channel.unary_stream(
                 '/exchange.api.v1.EventService/SubscribeAccessEvents',
                 request_serializer=exchange_dot_api_dot_v1_dot_runtime__service__pb2.SubscribeAccessEventsRequest.SerializeToString,
@@ -70,6 +75,14 @@ class EventServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def OpenEventLink(self, request, context):
+        """Offers a service of the venue a socket that carries each event batch as soon as it is
+        committed. The socket and this call end together.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def SubscribeAccessEvents(self, request, context):
         """Streams this node's logins, refusals and command origins from a bounded buffer.
         """
@@ -89,6 +102,11 @@ def add_EventServiceServicer_to_server(servicer, server):
                     servicer.ReplayEvents,
                     request_deserializer=exchange_dot_api_dot_v1_dot_runtime__service__pb2.ReplayEventsRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_runtime__service__pb2.ReplayEventsResponse.SerializeToString,
+            ),
+            'OpenEventLink': grpc.unary_stream_rpc_method_handler(
+                    servicer.OpenEventLink,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_runtime__service__pb2.OpenEventLinkRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_runtime__service__pb2.OpenEventLinkResponse.SerializeToString,
             ),
             'SubscribeAccessEvents': grpc.unary_stream_rpc_method_handler(
                     servicer.SubscribeAccessEvents,
@@ -151,6 +169,33 @@ class EventService:
             '/exchange.api.v1.EventService/ReplayEvents',
             exchange_dot_api_dot_v1_dot_runtime__service__pb2.ReplayEventsRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_runtime__service__pb2.ReplayEventsResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def OpenEventLink(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_stream(
+            request,
+            target,
+            '/exchange.api.v1.EventService/OpenEventLink',
+            exchange_dot_api_dot_v1_dot_runtime__service__pb2.OpenEventLinkRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_runtime__service__pb2.OpenEventLinkResponse.FromString,
             options,
             channel_credentials,
             insecure,

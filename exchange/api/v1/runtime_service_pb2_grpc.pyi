@@ -37,6 +37,10 @@ class EventServiceStub:
     """Streams event batches in order, without gaps. A slow reader is never dropped."""
     ReplayEvents: _grpc.UnaryStreamMultiCallable[_runtime_service_pb2.ReplayEventsRequest, _runtime_service_pb2.ReplayEventsResponse]
     """Streams pruned events, which a separate process replays from this node's archive."""
+    OpenEventLink: _grpc.UnaryStreamMultiCallable[_runtime_service_pb2.OpenEventLinkRequest, _runtime_service_pb2.OpenEventLinkResponse]
+    """Offers a service of the venue a socket that carries each event batch as soon as it is
+    committed. The socket and this call end together.
+    """
     SubscribeAccessEvents: _grpc.UnaryStreamMultiCallable[_runtime_service_pb2.SubscribeAccessEventsRequest, _runtime_service_pb2.SubscribeAccessEventsResponse]
     """Streams this node's logins, refusals and command origins from a bounded buffer."""
 
@@ -49,6 +53,10 @@ class EventServiceAsyncStub(EventServiceStub):
     """Streams event batches in order, without gaps. A slow reader is never dropped."""
     ReplayEvents: _aio.UnaryStreamMultiCallable[_runtime_service_pb2.ReplayEventsRequest, _runtime_service_pb2.ReplayEventsResponse]  # type: ignore[assignment]
     """Streams pruned events, which a separate process replays from this node's archive."""
+    OpenEventLink: _aio.UnaryStreamMultiCallable[_runtime_service_pb2.OpenEventLinkRequest, _runtime_service_pb2.OpenEventLinkResponse]  # type: ignore[assignment]
+    """Offers a service of the venue a socket that carries each event batch as soon as it is
+    committed. The socket and this call end together.
+    """
     SubscribeAccessEvents: _aio.UnaryStreamMultiCallable[_runtime_service_pb2.SubscribeAccessEventsRequest, _runtime_service_pb2.SubscribeAccessEventsResponse]  # type: ignore[assignment]
     """Streams this node's logins, refusals and command origins from a bounded buffer."""
 
@@ -70,6 +78,16 @@ class EventServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_abc.Iterator[_runtime_service_pb2.ReplayEventsResponse], _abc.AsyncIterator[_runtime_service_pb2.ReplayEventsResponse]]:
         """Streams pruned events, which a separate process replays from this node's archive."""
+
+    @_abc_1.abstractmethod
+    def OpenEventLink(
+        self,
+        request: _runtime_service_pb2.OpenEventLinkRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_abc.Iterator[_runtime_service_pb2.OpenEventLinkResponse], _abc.AsyncIterator[_runtime_service_pb2.OpenEventLinkResponse]]:
+        """Offers a service of the venue a socket that carries each event batch as soon as it is
+        committed. The socket and this call end together.
+        """
 
     @_abc_1.abstractmethod
     def SubscribeAccessEvents(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
@@ -23,12 +24,27 @@ class EventReader:
         self._resumed = asyncio.Event()
         self.skipped: BatchHead | None = None
         self._mask = 0
+        self._wanted_mask, self._linger_s, self._awaited_seq = 0, math.inf, 0
+
+    def want(self, mask: int, linger_s: float, awaited_seq: int) -> None:
+        """Say which kinds it reads (0 = all) and how often, and which event it needs at once."""
+        self._wanted_mask, self._linger_s, self._awaited_seq = mask, linger_s, awaited_seq
+
+    def allowed_delay_s(self, mask: int, last_seq: int) -> float:
+        """How long events of some kinds (-1 = any) may wait for this reader's sake."""
+        if last_seq < self._awaited_seq:
+            return 0.0
+        return self._linger_s if not self._wanted_mask or self._wanted_mask & mask else math.inf
 
     def close(self) -> None:
         """End its waits and pauses."""
         self.is_closed = True
         self._resumed.set()
         self.wake.set()
+
+    def resume(self) -> None:
+        """End its present pause."""
+        self._resumed.set()
 
     async def pause(self, seconds: float) -> None:
         """Sleep, at most until the feed's end."""
@@ -69,6 +85,11 @@ class EventFeed:
     @property
     def subscriber_count(self) -> int:
         return len(self._readers)
+
+    def allowed_delay_s(self, mask: int, last_seq: int) -> float:
+        """As `EventReader.allowed_delay_s`, for all readers."""
+        delays_s = (reader.allowed_delay_s(mask, last_seq) for reader in self._readers)
+        return min(delays_s, default=math.inf)
 
     @contextmanager
     def subscribe(self) -> Iterator[EventReader]:

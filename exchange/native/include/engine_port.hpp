@@ -8,7 +8,7 @@ namespace lockstep {
 
 // The abstract interface of the native matching engine. Only one thread at a time may call it.
 struct EnginePort {
-  static constexpr const char* kCapsule = "lockstep.EnginePort.1";
+  static constexpr const char* kCapsule = "lockstep.EnginePort.2";
   static constexpr uint64_t kNoTimer = UINT64_MAX;
 
   // The output of applying one log entry. Its views are valid until the next `apply`.
@@ -28,6 +28,8 @@ struct EnginePort {
   virtual uint64_t next_timer_ns() = 0;
   // The order that has or had a client order id.
   virtual Named order_named(uint32_t member_id, std::string_view cl_ord_id) = 0;
+  // Whether an account has the order with an id or, if that is 0, with a client order id.
+  virtual bool has_order(uint32_t member_id, uint32_t account_id, uint64_t order_id, std::string_view cl_ord_id) = 0;
 
  protected:
   ~EnginePort() = default;

@@ -65,6 +65,14 @@ class WireFactory:
         if self._context is not None:
             self._context.open(os.fsencode(certificate), os.fsencode(key), os.fsencode(ca))
 
+    @classmethod
+    def of_client(cls, roots_pem: bytes, host: str) -> WireFactory:
+        """For a client without a certificate. Empty roots stand for the system's CAs."""
+        factory = cls()
+        factory._context = LOOP.TlsContext()
+        factory._context.open_client(roots_pem, host)
+        return factory
+
     def __call__(self, sock: socket.socket, *, server_side: bool, queue_bytes: int) -> LOOP.Wire:
         """Take ownership of a connected socket, which leaves `sock` closed."""
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

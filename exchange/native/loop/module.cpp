@@ -22,7 +22,12 @@ Ref open(Self& self, View certificate_path, View key_path, View ca_path) {
   return py::none();
 }
 
-PyMethodDef methods[] = {py::def<open>("open"), {}};
+Ref open_client(Self& self, View roots_pem, Utf8 host) {
+  self.target = call_native(Gil::kRelease, [&] { return client_tls_context(roots_pem, std::string(host)); });
+  return py::none();
+}
+
+PyMethodDef methods[] = {py::def<open>("open"), py::def<open_client>("open_client"), {}};
 }  // namespace tls_context_class
 
 namespace wire_class {
@@ -199,6 +204,7 @@ Ref open(Self& self, PyObject* engine, PyObject* settings) {
   self->session_commands_max = read_field<size_t>(settings, "session_commands");
   self->command_cost_s = py::real(py::attribute(settings, "command_s"));
   self->burst_s = py::real(py::attribute(settings, "burst_s"));
+  self->order_flow_kinds = read_field<std::string>(settings, "order_flow_kinds");
   self->latencies.bounds_ns = read_numbers(settings, "bounds_ns");
   self->tables = {.cancel_codes = read_field<std::string>(settings, "cancel_codes"),
                   .reject_codes = read_field<std::string>(settings, "reject_codes"),
@@ -219,6 +225,24 @@ Ref unlock_engine(Self& self, PyObject*, PyObject*, PyObject*) {
   return py::none();
 }
 
+// Applies consecutive entries without the GIL. The caller holds the engine's lock.
+Ref apply(Self& self, py::Views entries) {
+  std::vector<OrderEntryMachine::AppliedEntry> run;
+  call_native(Gil::kRelease, [&] {
+    run.reserve(entries.size());
+    for (View entry : entries) {
+      EnginePort::Result result = self->engine->apply(entry);
+      run.push_back({.draft = {},
+                     .batch = std::string(result.batch),
+                     .events_digest = Digest(result.events_digest),
+                     .rules_version = result.rules_version});
+    }
+  });
+  return py::list(run, [](const OrderEntryMachine::AppliedEntry& applied) {
+    return py::tuple(py::bytes(applied.batch), py::bytes(applied.events_digest.view()), applied.rules_version);
+  });
+}
+
 Ref charge(Self& self, int64_t meter, PyObject* now_s, PyObject* cost_s) {
   double ahead_s = self->meters.charge(meter, py::real(now_s), py::real(cost_s));
   return py::make(ahead_s);
@@ -232,8 +256,13 @@ Ref take_latencies(Self& self) {
 }
 
 PyMethodDef methods[] = {
-    py::def<open>("open"),     py::def<lock_engine>("__enter__"),         py::def<unlock_engine>("__exit__"),
-    py::def<charge>("charge"), py::def<take_latencies>("take_latencies"), {},
+    py::def<open>("open"),
+    py::def<lock_engine>("__enter__"),
+    py::def<unlock_engine>("__exit__"),
+    py::def<charge>("charge"),
+    py::def<take_latencies>("take_latencies"),
+    py::def<apply>("apply"),
+    {},
 };
 }  // namespace market_context_class
 
@@ -310,6 +339,16 @@ Ref serve(Self& self, PyObject* gateways) {
   return py::none();
 }
 
+Ref publish_to(Self& self, PyObject* event_links) {
+  self->publish_to(Handle<EventLinks>::unwrap(event_links));
+  return py::none();
+}
+
+Ref look_again(Self& self) {
+  self->look_again();
+  return py::none();
+}
+
 Ref ring_fd(Self& self) { return py::make(self->ring_fd()); }
 
 Ref set_clock(Self& self, int64_t unix_minus_boot_ns) {
@@ -366,7 +405,8 @@ Ref take_page(Self& self) {
   Ref packets_sent = py::list(page.packets_sent, [](const auto& session_and_count) {
     return py::tuple(session_and_count.first, session_and_count.second);
   });
-  return py::tuple(entries, returned_sessions, packets_sent, access_rows_to_python(std::move(access_rows)));
+  return py::tuple(entries, returned_sessions, packets_sent, access_rows_to_python(std::move(access_rows)),
+                   page.has_rare_event);
 }
 
 Ref remainder(Self& self) {
@@ -388,6 +428,8 @@ PyMethodDef methods[] = {
     py::def<free_lap>("free_lap"),
     py::def<take_progress>("take_progress"),
     py::def<serve>("serve"),
+    py::def<publish_to>("publish_to"),
+    py::def<look_again>("look_again"),
     py::def<ring_fd>("ring_fd"),
     py::def<set_clock>("set_clock"),
     py::def<submit>("submit"),
@@ -416,6 +458,7 @@ void bind_classes(PyObject* module) {
   Handle<Loop>::add_class(module, "exchange.native._loop.Loop", loop_class::methods);
   bind_replication_machine(module);
   bind_gateway_links(module);
+  bind_event_links(module);
 }
 
 }  // namespace

@@ -58,5 +58,7 @@ auto call_native(Gil gil, auto&& work) {
 
 // Defined in gateway_link/bindings.cpp.
 void bind_gateway_links(PyObject* module);
+// Defined in events/bindings.cpp.
+void bind_event_links(PyObject* module);
 
 }  // namespace lockstep::loop

@@ -56,7 +56,13 @@ from exchange.node.market.inbox import CallbackQueue
 from exchange.node.market.leadership import Leadership
 from exchange.node.market.member_rates import MemberRates, metered
 from exchange.node.market.memory_gate import MemoryGate
-from exchange.node.market.native_path import CoreCalls, MarketSettings, NativePath
+from exchange.node.market.native_path import (
+    PAGE_S,
+    SUBSCRIBED_PAGE_S,
+    CoreCalls,
+    MarketSettings,
+    NativePath,
+)
 from exchange.node.market.session_ends import SessionEnds
 from exchange.node.market.snapshot_pace import SnapshotPace
 from exchange.node.market.snapshot_taker import SnapshotTaker
@@ -229,6 +235,7 @@ class MarketCore:
         )
         self.commands_by_path = {"native": 0, "python": 0}
         self._native_ts_ns = 0
+        self._readers_review: asyncio.TimerHandle | None = None
         self._why_python_only = parts.why_python_only
         self.native = native = None if parts.why_python_only else self._native_path(parts)
         charge = native.market.charge if native else None
@@ -246,7 +253,7 @@ class MarketCore:
         calls = CoreCalls(
             deliver=self._deliver_native,
             closed_gate=self._gates.closed,
-            has_subscribers=lambda: self._feeds.subscriber_count > 0,
+            allowed_delay_s=partial(self._feeds.allowed_delay_s, only_order_flow=True),
             look_again=self._consider_grant,
             on_fault=self._on_fault,
         )
@@ -429,6 +436,20 @@ class MarketCore:
         """Deliver what the native loop has answered, so that its clients read their writes."""
         if self.native is not None:
             self.native.catch_up()
+        if self._readers_review is None:  # the call may become a subscription
+            self._readers_review = self._loop.call_later(SUBSCRIBED_PAGE_S, self._review_readers)
+
+    def _review_readers(self) -> None:
+        self._readers_review = None
+        self._log.is_read = self._has_live_readers()
+        if self.native is not None:
+            self.native.on_subscriber()
+
+    def _has_live_readers(self) -> bool:
+        links = self.native and self.native.links
+        if links and links.event_link_count:
+            return True
+        return self._feeds.allowed_delay_s(only_order_flow=False) < PAGE_S
 
     async def query(self, read: Callable[[Engine], T]) -> T:
         """Run `read` on the engine between two entries, on a thread of its own."""
@@ -609,7 +630,7 @@ class MarketCore:
         else:
             self._feeds.on_order_flow([one.batch for one in run])
         if not applied.draft.submissions and applied.draft.log_index == self.applied_index:
-            self._log.is_read = self._feeds.subscriber_count > 0  # only followers go by it
+            self._log.is_read = self._has_live_readers()  # only followers go by it
         if self._history.is_behind:
             self._review()
             self._loop.create_task(self._release_later(run), name="release")

@@ -1,8 +1,8 @@
 """The event loop's side of the native path: it empties the ring, and lends OUCH sessions.
 
-The ring is emptied at once if somebody here waits for an entry or the market was quiet, before each
-call of the API, and otherwise on a timer. Feeds thus cost one pass for many entries, while clients
-still read their own writes.
+The ring is emptied at once if somebody here waits for an entry, the entry has more than order flow,
+or the market was quiet. It is also emptied before each call of the API, and otherwise on a timer.
+Feeds thus cost one pass for many entries, while clients still read their own writes.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from exchange.engine.port import Engine
 from exchange.errors import ExchangeError
+from exchange.feeds.market.public_market import ORDER_FLOW
 from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.native.loop import LOOP, new_loop
 from exchange.node.market.inbox import CallbackQueue
@@ -28,8 +29,8 @@ from exchange.sequencer.submission import Submission
 if TYPE_CHECKING:
     from exchange.native._loop import Page
 
-PAGE_S, SUBSCRIBED_PAGE_S = 0.025, 0.005
-"""How long entries wait in the ring under load, without and with subscribers to the feeds."""
+PAGE_S, SUBSCRIBED_PAGE_S = 0.1, 0.005
+"""How long order flow waits in the ring under load: at most, and with a live gRPC subscriber."""
 
 REVIEW_S = 0.25
 """How often the loop's clock is set, or a grant is considered, when nothing else happens."""
@@ -51,6 +52,7 @@ class MarketSettings(NamedTuple):
     reject_codes: bytes = reports.REJECT_CODES
     reported_kinds: bytes = reports.REPORTED.flags
     recalling_kinds: bytes = bytes(map(max, reports.NAMES.flags, reports.DAY_END.flags))
+    order_flow_kinds: bytes = ORDER_FLOW.flags
 
 
 class CoreCalls(NamedTuple):
@@ -59,11 +61,12 @@ class CoreCalls(NamedTuple):
     Attributes:
         deliver: consecutive entries of the ring.
         look_again: has the committer consider a grant.
+        allowed_delay_s: how long order flow may wait for the subscribers' sake.
     """
 
     deliver: Callable[[list[AppliedEntry]], None]
     closed_gate: Callable[[], str]
-    has_subscribers: Callable[[], bool]
+    allowed_delay_s: Callable[[], float]
     look_again: Callable[[], None]
     on_fault: Callable[[BaseException], None]
 
@@ -90,6 +93,7 @@ class NativePath:
         self._lent: dict[int, LentSession] = {}
         self._awaiting: dict[int, LentSession] = {}  # returned with commands in the next entry
         self._page_timer: asyncio.TimerHandle | None = None
+        self._page_wait_s = 0.0
         self._review_timer = self._loop.call_later(REVIEW_S, self._review_on)
         self._is_delivering = False
         self.links: Links | None = None
@@ -165,9 +169,21 @@ class NativePath:
             self._core.on_fault(error)
         finally:
             self._is_delivering = False
-        if self._page_timer is None:
-            wait_s = SUBSCRIBED_PAGE_S if self._core.has_subscribers() else PAGE_S
-            self._page_timer = self._loop.call_later(wait_s, self._on_page_timer)
+        # The loop does not call for the next rare event, but counts on the short wait.
+        has_rare_event = page[-1]
+        self._page_after(0 if has_rare_event else self._core.allowed_delay_s())
+
+    def on_subscriber(self) -> None:
+        """Take the next page sooner if a new subscriber needs that."""
+        if self._page_timer is not None and self._core.allowed_delay_s() < self._page_wait_s:
+            self._page_after(0)
+
+    def _page_after(self, delay_s: float) -> None:
+        if self._page_timer is not None:
+            self._page_timer.cancel()
+        self._page_wait_s = delay_s
+        wait_s = min(max(delay_s, SUBSCRIBED_PAGE_S), PAGE_S)
+        self._page_timer = self._loop.call_later(wait_s, self._on_page_timer)
 
     def close(self) -> None:
         """After the committer has stopped."""
@@ -198,7 +214,7 @@ class NativePath:
             self.review()
 
     def _deliver(self, granted: GrantSubmissions, page: Page) -> None:
-        rows, returned, packets, origins = page
+        rows, returned, packets, origins, _ = page
         entries = [
             AppliedEntry(granted.answered(draft), EventBatch(raw), digest, rules_version)
             for draft, raw, digest, rules_version in rows

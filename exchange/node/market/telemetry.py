@@ -66,6 +66,7 @@ class CoreCollector(Collector):
             ("exchange_pending_commands", "Commands not yet answered", status.pending_commands),
             ("exchange_subscribers", "Readers of all feeds", status.subscribers),
             ("exchange_gateway_links", "Connected gateway links", links.count if links else 0),
+            ("exchange_event_links", "Event links", links.event_link_count if links else 0),
             ("exchange_disk_free_bytes", "Free disk", status.disk_free_bytes),
             (*_DISK_DAYS, status.disk_days_left),
             ("exchange_memory_needed_bytes", "Use and reserve", status.memory_needed_bytes),

@@ -76,6 +76,11 @@ class GatewayLinkConnection(asyncio.Protocol):
             self._transport.write(answer)
         return self._is_added
 
+    def detach(self) -> WireTransport:
+        """Give the socket up to an event link."""
+        self._timer.cancel()
+        return self._transport
+
     def connection_lost(self, _: Exception | None) -> None:
         """End the channel."""
         self._timer.cancel()
@@ -145,6 +150,12 @@ class GatewayLinkConnection(asyncio.Protocol):
             self._keys[lane.number] = key, lane.origin
         until_ns = time.monotonic_ns() + PERMIT_NS
         self._gateways.permit(self._number, lane.number, key, *rights, core.applied_index, until_ns)
+
+    def offer_again(self) -> None:
+        """Give the loop the waiting frames again, if a lane among them has since got a permit."""
+        loop = self._hub.reading_loop
+        if loop is not None and self._gateways.take_back_passed(self._number):
+            loop.look_again()
 
     def revoke(self, lane: int) -> None:
         """The loop takes no further command of a lane."""

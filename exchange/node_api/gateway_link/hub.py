@@ -16,6 +16,7 @@ from exchange.model.market.instrument import Instrument
 from exchange.model.reject import TEXT
 from exchange.model.store import namespaces as ns
 from exchange.native.loop import LOOP
+from exchange.node_api.gateway_link.event_links import EventLinks
 from exchange.rpc.access.access_log import RequestOrigin, record_rows
 from exchange.rpc.ports import Core
 from exchange.rpc.shutdown import Shutdown
@@ -51,6 +52,8 @@ class GatewayLinkHub:
 
     Attributes:
         on_news: by link, takes its cut tails and whether it has ended.
+        events: the event links.
+        reading_loop: that of the present grant.
     """
 
     def __init__(self, core: Core, shutdown: Shutdown, frame_bytes_max: int) -> None:
@@ -61,6 +64,8 @@ class GatewayLinkHub:
         self.gateways = LOOP.GatewayLinks()
         self.gateways.open(_Settings(*position, frame_bytes_max, header.SerializeToString()))
         self.on_news: dict[int, Callable[[list[int], bool], None]] = {}
+        self.events = EventLinks(*position)
+        self.reading_loop: LOOP.Loop | None = None
         self._loop = asyncio.get_running_loop()
         self._holders: dict[int, tuple[Lane, RequestOrigin]] = {}
         self._retired: set[int] = set()
@@ -75,6 +80,11 @@ class GatewayLinkHub:
     def count(self) -> int:
         """Connected links."""
         return len(self.on_news)
+
+    @property
+    def event_link_count(self) -> int:
+        """Event links that are offered or connected."""
+        return self.events.count
 
     def close(self) -> None:
         """Stop reading."""
@@ -93,15 +103,18 @@ class GatewayLinkHub:
 
     def read_by(self, loop: LOOP.Loop | None) -> None:
         """Leave the links' input to the loop of a grant, or take it back."""
+        self.reading_loop = loop
         if loop is None:
             self._loop.add_reader(self.gateways.input_fd(), self.gateways.pass_input, 0)
             self.gateways.pass_input(0)
         else:
             loop.serve(self.gateways)
+            loop.publish_to(self.events.native)
             self._loop.remove_reader(self.gateways.input_fd())
 
     def on_batches(self, batches: Sequence[EventBatch]) -> None:
-        """Answer those of these entries that the loop has not."""
+        """Publish and answer those of these entries that the loop has not."""
+        self.events.publish(batches)
         self._learn_names()
         if self.gateways.answered_index() < batches[-1].head.log_index:
             for batch in batches:

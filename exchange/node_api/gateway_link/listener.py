@@ -1,4 +1,4 @@
-"""The port of a node's gateway links. Only a ticket from an open order channel gets in."""
+"""The port of a node's gateway links. Only a ticket from an open gRPC call gets in."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from exchange.config.address import is_loopback, parse_address
 from exchange.config.node_config import NodeConfig
 from exchange.errors import OperatorFault
 from exchange.node_api.gateway_link.connection import GatewayLinkConnection
+from exchange.node_api.gateway_link.event_links import EventLink
 from exchange.node_api.gateway_link.hub import GatewayLinkHub
 from exchange.node_api.ouch.wire_transport import WireAcceptor
 from exchange.node_api.session.lane import Link
@@ -25,6 +26,9 @@ from exchange.rpc.shutdown import Shutdown
 
 UNGREETED_MAX = 256
 """Connections without a ticket, and as many in a handshake. A further one replaces the oldest."""
+
+_Admit = Callable[[GatewayLinkConnection, bytes], bool]
+"""Takes a connection that has shown its ticket, and the answer to it. False if it has closed."""
 
 _ANY_HOST = frozenset({"0.0.0.0", "::"})  # noqa: S104
 
@@ -44,7 +48,7 @@ class LinkListener:
         listen = "127.0.0.1:0" if config.link_listen == "auto" else config.link_listen
         self._host, self._port = parse_address("link_listen", listen)
         self._server: asyncio.Server | None = None
-        self._tickets: dict[bytes, tuple[bytes, Callable[[Link], None]]] = {}
+        self._tickets: dict[bytes, tuple[bytes, _Admit]] = {}
         self._ungreeted: deque[GatewayLinkConnection] = deque()
         self._numbers = count(1)
 
@@ -76,11 +80,38 @@ class LinkListener:
     @contextmanager
     def offer(self, address: str, attach: Callable[[Link], None]) -> Iterator[pb.LinkOffer | None]:
         """A ticket for the caller at `address`, if that can reach this port. It works once."""
+
+        def admit(connection: GatewayLinkConnection, answer: bytes) -> bool:
+            is_open = connection.accept(answer)
+            if is_open:
+                attach(connection)
+            return is_open
+
+        with self._ticket(address, admit) as offer:
+            yield offer
+
+    @contextmanager
+    def offer_events(self, address: str) -> Iterator[tuple[pb.LinkOffer, EventLink] | None]:
+        """As `offer`, for an event link. None also at the limit of those."""
+        events = self._hub.events
+        if events.is_full:
+            yield None
+            return
+        with events.new_link(next(self._numbers)) as link:
+
+            def admit(connection: GatewayLinkConnection, answer: bytes) -> bool:
+                return link.accept(connection.detach(), answer)
+
+            with self._ticket(address, admit) as offer:
+                yield (offer, link) if offer else None
+
+    @contextmanager
+    def _ticket(self, address: str, admit: _Admit) -> Iterator[pb.LinkOffer | None]:
         if self._server is None or (is_loopback(self._host) and not is_loopback(address)):
             yield None
             return
         ticket = secrets.token_bytes(TICKET_BYTES)
-        self._tickets[ticket[:GREETING_BYTES]] = ticket[GREETING_BYTES:], attach
+        self._tickets[ticket[:GREETING_BYTES]] = ticket[GREETING_BYTES:], admit
         try:
             yield pb.LinkOffer(version=VERSION, host=self._name(), port=self._port, ticket=ticket)
         finally:
@@ -105,8 +136,6 @@ class LinkListener:
 
     def _greet(self, connection: GatewayLinkConnection, greeting: bytes) -> None:
         self._ungreeted.remove(connection)
-        answer, attach = self._tickets.pop(greeting, (b"", None))
-        if attach and connection.accept(answer):
-            attach(connection)
-        else:
+        answer, admit = self._tickets.pop(greeting, (b"", None))
+        if not (admit and admit(connection, answer)):
             connection.close()

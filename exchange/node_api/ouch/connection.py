@@ -65,6 +65,7 @@ RUN = 256
 IN_FLIGHT_MAX = 4096
 UNSENT_BYTES_MAX = 16 << 20
 TICK_S = 0.25
+SESSIONS_PER_TICK, TICK_GROUPS = 32, 50
 CHECKPOINTS_PER_S = 10
 """Of all connections together, but for those that many messages or events cause."""
 
@@ -354,8 +355,11 @@ class OuchConnection(asyncio.Protocol):
     async def _watch(self) -> None:
         """Revocation, heartbeats, timeouts and checkpoints."""
         leased_at = time.monotonic()
+        # Sessions tick in groups, which share a wake-up without holding up the event loop.
+        group = self._listener.session_count // SESSIONS_PER_TICK
+        offset_s = TICK_S * (group % TICK_GROUPS) / TICK_GROUPS
         while True:
-            await asyncio.sleep(TICK_S)
+            await asyncio.sleep(1.5 * TICK_S - (time.monotonic() - offset_s + TICK_S / 2) % TICK_S)
             now = time.monotonic()
             if self._proof and self._proof.principal() != self.origin.principal:
                 self.end("the rights of this key have changed; log in again")

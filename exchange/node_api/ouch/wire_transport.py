@@ -42,6 +42,10 @@ class WireTransport(asyncio.Transport):
         self._loop.add_reader(self._fd, self._shake_hands)
         self._shake_hands()
 
+    def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
+        """Give all further input and news to another protocol."""
+        self._protocol = cast("asyncio.Protocol", protocol)
+
     def is_closing(self) -> bool:
         """Whether it takes no more data."""
         return self._is_closing

@@ -15,7 +15,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, Iterator
-from contextlib import AbstractContextManager, aclosing, nullcontext
+from contextlib import AbstractContextManager, aclosing, nullcontext, suppress
 from functools import partial
 from typing import Any, cast
 
@@ -41,6 +41,9 @@ from exchange.rpc.translate.order_codec import OrderCodec
 
 TICK_S = 0.5
 """Between checks of the lanes' credentials, and between signs of life while commands wait."""
+
+OFFER_PERIOD_S, OFFER_WAIT_S = 0.1, 0.02
+"""How often a link that keeps Python busy pauses for its lanes to get permits, and for how long."""
 
 CUT_OFF_LOOKS = 5
 CHECKS_PER_TURN = 32
@@ -193,9 +196,23 @@ class OrderChannel:
 
     async def _read_link(self) -> None:
         await self._has_link.wait()
+        now, offer_at = asyncio.get_running_loop().time, 0.0
         while link := self._trunk.link:
             await self._take_all(await link.read())
             await asyncio.sleep(0)  # the native loop may have passed more meanwhile
+            if now() >= offer_at and (native := self._core.native) and native.is_serving:
+                await self._offer_to_loop(link)
+                offer_at = now() + OFFER_PERIOD_S
+
+    async def _offer_to_loop(self, link: Link) -> None:
+        """Take no frames until the lanes are answered, since only an idle lane gets a permit."""
+        trunk = self._trunk
+        with suppress(TimeoutError):
+            async with asyncio.timeout(OFFER_WAIT_S):
+                while trunk.unanswered or (trunk.idle and trunk.progress.is_set()):
+                    self._may_read.clear()
+                    await self._may_read.wait()
+        link.offer_again()
 
     async def _take_all(self, messages: list[bytes]) -> None:
         trunk, limits = self._trunk, self._limits

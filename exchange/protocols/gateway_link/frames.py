@@ -10,6 +10,9 @@ HEAD = struct.Struct("<IIQQ")
 CHANNEL, MESSAGE, RECORDS, REPORTS = range(4)
 """A message of the order channel; of one lane; commands or their results; a tail's reports."""
 
+EVENTS = 4
+"""An event batch. Only an event link has these, and it has nothing else."""
+
 VERSION = 1
 TICKET_BYTES = 32
 """The gateway sends the first half of its ticket, and the node answers with the second."""

@@ -29,6 +29,7 @@ from exchange.model.wire.codec import ENTRY_HEAD_SIZE, decode_entry_head
 from exchange.native.built_from import LOOP_SOURCES
 from exchange.protocols.fix.codec import FIX44, SOH, to_wire
 from exchange.protocols.fix.codec import frame as frame_fix
+from exchange.protocols.gateway_link import frames
 from replication.protocol.messages import Ack, Append
 from tests.golden.golden_file import read_log
 from tests.ouch_rig import cancel, enter, replace
@@ -45,6 +46,7 @@ SOURCE = {
     "fix": "fix",
     "link": "link",
     "ouch": "ouch",
+    "events": "events",
 }
 ROOMS = ("engine/native/src", "native/auxiliary", "native/include")
 FLAGS = (
@@ -79,7 +81,7 @@ def main(arguments: list[str] | None = None) -> int:
 def build(compiler: str, target: str) -> Path:
     """The program of a target; built only when a source is newer."""
     source = HERE / f"{SOURCE[target]}_target.cpp"
-    names = LOOP_SOURCES if target in {"link", "ouch"} else ROOMS
+    names = LOOP_SOURCES if target in {"link", "ouch", "events"} else ROOMS
     rooms = [ROOT / "exchange" / room for room in names]
     sources = [
         source,
@@ -132,10 +134,10 @@ def frame(entry: bytes, *, is_raw: bool = False) -> bytes:
 
 def _sessions() -> Iterator[bytes]:
     for path in sorted(SESSIONS.glob("*.log")):
-        frames = [frame(entry) for entry in read_log(path)]
+        framed = [frame(entry) for entry in read_log(path)]
         # Whole sessions are long; their beginnings, of all lengths, are quick to change.
         for size in (4, 8, 16, 32, 64):
-            data = b"".join(frames[:size])
+            data = b"".join(framed[:size])
             if len(data) <= INPUT_BYTES_MAX:
                 yield data
         yield frame(read_log(path)[0], is_raw=True)
@@ -204,6 +206,16 @@ def _ouch_inputs() -> Iterator[bytes]:
         yield bytes([settings]) + steps
 
 
+def _event_inputs() -> Iterator[bytes]:
+    for path in sorted(SESSIONS.glob("*.log")):
+        engine, data = build_engine(REFERENCE), b"\x40"
+        for entry in read_log(path):
+            data += frames.frame(frames.EVENTS, engine.apply(entry))
+            if len(data) > INPUT_BYTES_MAX:
+                break
+            yield data
+
+
 _SEEDS: dict[str, Callable[[], Iterator[bytes]]] = {
     "apply": _sessions,
     "restore": _snapshots,
@@ -212,6 +224,7 @@ _SEEDS: dict[str, Callable[[], Iterator[bytes]]] = {
     "fix": _fix_inputs,
     "link": _link_inputs,
     "ouch": _ouch_inputs,
+    "events": _event_inputs,
 }
 
 

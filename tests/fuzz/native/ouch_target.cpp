@@ -22,6 +22,7 @@ class Desk final : public EnginePort {
     OrderState* order = find(id);
     return order ? Named{order->cl_ord_id, 0, order->ord_type, TimeInForce::DAY_, order->leaves_qty > 0} : Named{};
   }
+  bool has_order(uint32_t, uint32_t, uint64_t, View id) override { return find(id) != nullptr; }
   Result apply(View given) override {
     View entry = entries_.emplace_back(given);
     batch_.assign(kBatchHead, '\0').replace(8, 8, entry.substr(8, 8));
@@ -123,6 +124,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
                        .entry_commands_max = 6,
                        .entry_bytes_max = data[0] & 4 ? 200u : 4096u,
                        .session_commands_max = 4};
+  market.order_flow_kinds = std::string(256, 1);
   market.tables = {std::string(256, 'U'), {'\0', 'O', 'Z'}, std::string(256, 1), std::string(256, 0)};
   market.command_cost_s = data[0] & 8 ? 0.1 : 0, market.burst_s = 1;
   OrderEntryMachine orders(market, 1, 0);

@@ -60,6 +60,11 @@ struct Core final : lockstep::EnginePort {
     return order ? Named{order->cl_ord_id(), order->flags, order->ord_type, order->time_in_force, order->leaves_qty > 0}
                  : Named{};
   }
+  bool has_order(uint32_t member_id, uint32_t account_id, uint64_t order_id, std::string_view cl_ord_id) override {
+    uint64_t id = order_id ? order_id : lockstep::resolve(state(), {member_id, cl_ord_id, 0}, account_id);
+    const auto* order = id && id != lockstep::kAmbiguous ? lockstep::current(state(), id) : nullptr;
+    return order && order->member_id == member_id && order->account_id == account_id;
+  }
 };
 
 py::Ref port(Core& core) {

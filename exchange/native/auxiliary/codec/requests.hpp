@@ -49,13 +49,18 @@ class RequestReader {
 
   // False: read it by other means.
   bool read(std::string_view raw, Request& to) {
+    return read(raw, to, [](auto&) { return true; });
+  }
+
+  // `admit(command)` may change each command. If it returns false, the command counts as invalid.
+  bool read(std::string_view raw, Request& to, auto&& admit) {
     wire::Reader in(raw);
     uint32_t key = 0;
     std::string_view content;
     while (!in.at_end()) {
       if (!in.key(key)) return false;
       if (key == wire::tag(2, wire::kBytes)) {
-        if (!in.bytes(content) || !command(content, to)) return false;
+        if (!in.bytes(content) || !command(content, to, admit)) return false;
       } else if (key == wire::tag(1, wire::kBytes)) {
         if (!in.bytes(content) || !logon(content, to)) return false;
       } else if (!in.skip(key)) {
@@ -158,7 +163,7 @@ class RequestReader {
     return true;
   }
 
-  bool command(std::string_view raw, Request& to) {
+  bool command(std::string_view raw, Request& to, auto&& admit) {
     wire::Reader in(raw);
     uint32_t key = 0, kind = 0;
     uint64_t request_no = 0;
@@ -175,10 +180,10 @@ class RequestReader {
       }
     }
     auto position = static_cast<uint32_t>(to.request_nos.size());
-    ReadOutcome outcome = kind == 2   ? parse<WireNewOrder>(content)
-                          : kind == 3 ? parse<WireCancelOrder>(content)
-                          : kind == 4 ? parse<WireReplaceOrder>(content)
-                          : kind == 5 ? parse<WireMassCancel>(content)
+    ReadOutcome outcome = kind == 2   ? parse<WireNewOrder>(content, admit)
+                          : kind == 3 ? parse<WireCancelOrder>(content, admit)
+                          : kind == 4 ? parse<WireReplaceOrder>(content, admit)
+                          : kind == 5 ? parse<WireMassCancel>(content, admit)
                                       : ReadOutcome::invalid;
     if (outcome == ReadOutcome::refused) return false;
     to.request_nos.push_back(request_no);
@@ -193,9 +198,10 @@ class RequestReader {
   }
 
   template <class Message>
-  ReadOutcome parse(std::string_view raw) {
+  ReadOutcome parse(std::string_view raw, auto&& admit) {
     Message w;
-    return codec::read(raw, w) ? put(w) : ReadOutcome::refused;
+    if (!codec::read(raw, w)) return ReadOutcome::refused;
+    return admit(w) ? put(w) : ReadOutcome::invalid;
   }
 
   // What a cancel or replace says about its order. False leaves an unknown name to Python.

@@ -138,8 +138,14 @@ Ref permit(Self& self, uint32_t link_id, uint64_t lane, uint32_t key, uint32_t m
 }
 
 Ref revoke(Self& self, uint32_t link_id, uint64_t lane) {
-  self->with_machine([&](Machine& machine) { machine.links.at(link_id).permits.erase(lane); });
+  self->with_machine([&](Machine& machine) { machine.revoke_permit(machine.links.at(link_id), lane); });
   return py::none();
+}
+
+Ref take_back_passed(Self& self, uint32_t link_id) {
+  bool is_taken = false;
+  update(self, [&](Machine& machine) { is_taken = machine.take_back_passed(machine.links.at(link_id)); });
+  return py::make(is_taken);
 }
 
 Ref follow(Self& self, uint32_t link_id, uint64_t lane, uint32_t member_id, Utf8 source_prefix) {
@@ -215,6 +221,7 @@ PyMethodDef methods[] = {
     py::def<flush>("flush"),
     py::def<permit>("permit"),
     py::def<revoke>("revoke"),
+    py::def<take_back_passed>("take_back_passed"),
     py::def<follow>("follow"),
     py::def<unfollow>("unfollow"),
     py::def<send_positions>("send_positions"),

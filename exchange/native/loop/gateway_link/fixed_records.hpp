@@ -1,35 +1,14 @@
-// The wire format of a gateway link: frames, fixed command records and fixed report records.
+// The fixed command records and fixed report records of a gateway link.
 //
 // exchange/protocols/gateway_link has the gateway's side of each.
 #pragma once
 
-#include "byte_strings.hpp"
 #include "codec/answers.hpp"
 #include "codec/requests.hpp"
+#include "gateway_link/account_scope.hpp"
+#include "gateway_link/frames.hpp"
 
 namespace lockstep::loop {
-
-// The head of a frame on a gateway link, as it is sent.
-struct FrameHead {
-  // What the content of a frame is.
-  enum Kind : uint32_t {
-    kChannel,  // A protobuf message of the order channel.
-    kMessage,  // A protobuf message of one lane.
-    kRecords,  // Fixed command records, or their results.
-    kReports,  // Fixed reports for a tail.
-  };
-
-  uint32_t content_size;
-  uint32_t kind;
-  uint64_t lane;
-  uint64_t number;  // The first request number of commands and results, or the last sequence number of reports.
-};
-
-inline void append_frame(std::string& out, FrameHead::Kind kind, uint64_t lane, uint64_t number, View content) {
-  auto content_size = static_cast<uint32_t>(content.size());
-  append(out, FrameHead{.content_size = content_size, .kind = kind, .lane = lane, .number = number});
-  out += content;
-}
 
 // The numeric fields with which a fixed command record starts, as they are sent.
 struct [[gnu::packed]] FixedCommandHead {
@@ -81,61 +60,57 @@ struct FixedCommandTexts {
 
 // Validates one fixed command, and has `reader` write its record for the log.
 inline codec::ReadOutcome translate_fixed_command(const FixedCommandHead& head, const FixedCommandTexts& texts,
-                                                  codec::RequestReader& reader) {
+                                                  const AccountScope& scope, codec::RequestReader& reader) {
+  auto put = [&](auto command) { return scope(command) ? reader.put(command) : codec::ReadOutcome::invalid; };
   switch (head.kind) {
     case FixedCommandHead::kNewOrder:
-      return reader.put(codec::WireNewOrder{.cl_ord_id = texts.cl_ord_id,
-                                            .symbol = texts.symbol,
-                                            .side = head.side,
-                                            .ord_type = head.ord_type,
-                                            .time_in_force = head.time_in_force,
-                                            .order_qty = head.order_qty,
-                                            .price = head.price,
-                                            .account = texts.account,
-                                            .stp_mode = head.stp_mode,
-                                            .flags = head.flags,
-                                            .id_scope = head.id_scope,
-                                            .source = texts.source,
-                                            .tags = texts.tags});
+      return put(codec::WireNewOrder{.cl_ord_id = texts.cl_ord_id,
+                                     .symbol = texts.symbol,
+                                     .side = head.side,
+                                     .ord_type = head.ord_type,
+                                     .time_in_force = head.time_in_force,
+                                     .order_qty = head.order_qty,
+                                     .price = head.price,
+                                     .account = texts.account,
+                                     .stp_mode = head.stp_mode,
+                                     .flags = head.flags,
+                                     .id_scope = head.id_scope,
+                                     .source = texts.source,
+                                     .tags = texts.tags});
     case FixedCommandHead::kCancel:
-      return reader.put(codec::WireCancelOrder{.cl_ord_id = texts.cl_ord_id,
-                                               .orig_cl_ord_id = texts.orig_cl_ord_id,
-                                               .order_id = head.order_id,
-                                               .id_scope = head.id_scope,
-                                               .account = texts.account,
-                                               .symbol = texts.symbol,
-                                               .side = head.side});
+      return put(codec::WireCancelOrder{.cl_ord_id = texts.cl_ord_id,
+                                        .orig_cl_ord_id = texts.orig_cl_ord_id,
+                                        .order_id = head.order_id,
+                                        .id_scope = head.id_scope,
+                                        .account = texts.account,
+                                        .symbol = texts.symbol,
+                                        .side = head.side});
     case FixedCommandHead::kReplace:
-      return reader.put(codec::WireReplaceOrder{.cl_ord_id = texts.cl_ord_id,
-                                                .orig_cl_ord_id = texts.orig_cl_ord_id,
-                                                .order_id = head.order_id,
-                                                .order_qty = head.order_qty,
-                                                .price = head.price,
-                                                .terms = {.price_scaled = head.flags != 0},
-                                                .id_scope = head.id_scope,
-                                                .account = texts.account,
-                                                .symbol = texts.symbol,
-                                                .side = head.side});
+      return put(codec::WireReplaceOrder{.cl_ord_id = texts.cl_ord_id,
+                                         .orig_cl_ord_id = texts.orig_cl_ord_id,
+                                         .order_id = head.order_id,
+                                         .order_qty = head.order_qty,
+                                         .price = head.price,
+                                         .terms = {.price_scaled = head.flags != 0},
+                                         .id_scope = head.id_scope,
+                                         .account = texts.account,
+                                         .symbol = texts.symbol,
+                                         .side = head.side});
     default: return codec::ReadOutcome::invalid;
   }
 }
 
 // Translates the fixed command records of a frame. Returning false leaves the frame to Python, which explains what is
-// wrong. A caller that is confined to `own_account` may only enter orders here.
-inline bool read_fixed_commands(View records, uint64_t first_request_no, View own_account, codec::RequestReader& reader,
-                                codec::Request& request) {
+// wrong.
+inline bool read_fixed_commands(View records, uint64_t first_request_no, const AccountScope& scope,
+                                codec::RequestReader& reader, codec::Request& request) {
   for (uint64_t request_no = first_request_no; !records.empty(); ++request_no) {
     if (records.size() < sizeof(FixedCommandHead)) return false;
     auto head = load<FixedCommandHead>(records.data());
     if (head.record_size < sizeof head || head.record_size > records.size()) return false;
     FixedCommandTexts texts;
     if (!texts.parse(records.substr(sizeof head, head.record_size - sizeof head))) return false;
-    if (!own_account.empty()) {
-      if (head.kind != FixedCommandHead::kNewOrder || head.id_scope || !texts.source.empty()) return false;
-      if (!texts.account.empty() && texts.account != own_account) return false;
-      texts.account = own_account;
-    }
-    if (translate_fixed_command(head, texts, reader) != codec::ReadOutcome::record) return false;
+    if (translate_fixed_command(head, texts, scope, reader) != codec::ReadOutcome::record) return false;
     request.request_nos.push_back(request_no);
     records.remove_prefix(head.record_size);
     ++request.record_count;

@@ -32,6 +32,7 @@ class GatewayLinkMachine {
     std::unordered_map<uint64_t, size_t> passed_count_by_lane;
     size_t passed_bytes = 0;
     std::unordered_map<uint64_t, Permit> permits;  // By lane.
+    std::unordered_map<uint64_t, Permit> held_permits;  // By lane. These wait for `take_back_passed`.
     std::vector<uint64_t> ended_tails;  // The machine has ended these lanes, and Python does not know yet.
     uint64_t arrived_ns = 0;  // When the input was last read, on the monotonic clock.
     bool may_have_frames = false;  // `input` may hold a complete frame.
@@ -59,9 +60,32 @@ class GatewayLinkMachine {
     std::erase_if(tails_, [&](const auto& member_and_tail) { return member_and_tail.second.link_id == link_id; });
   }
 
-  // The permit is ignored while the lane has a frame that waits for Python, since later ones would overtake it.
+  // The permit is held while the lane has a frame that waits for Python, since later ones would overtake it.
   void set_permit(Link& link, uint64_t lane, const Permit& permit) {
-    if (!link.passed_count_by_lane.contains(lane)) link.permits[lane] = permit;
+    auto& permits = link.passed_count_by_lane.contains(lane) ? link.held_permits : link.permits;
+    permits[lane] = permit;
+  }
+
+  void revoke_permit(Link& link, uint64_t lane) {
+    link.permits.erase(lane);
+    link.held_permits.erase(lane);
+  }
+
+  // Puts the frames that Python has not taken back before the input, and puts the held permits in force. Without
+  // this, a lane that always has a frame waiting would stay in Python. Returns false if no permit was held.
+  bool take_back_passed(Link& link) {
+    if (link.held_permits.empty() || link.is_stopped) return false;
+    std::string frames;
+    for (const PassedFrame& frame : std::exchange(link.passed_frames, {})) {
+      append(frames, frame.head);
+      frames += frame.content;
+    }
+    link.input.insert(0, frames);
+    link.may_have_frames = true;
+    link.passed_count_by_lane.clear();
+    link.passed_bytes = 0;
+    for (const auto& [lane, permit] : std::exchange(link.held_permits, {})) link.permits[lane] = permit;
+    return true;
   }
 
   // Opens a tail for a member's events after `answered_seq`. Its first frame gives that number to the gateway.
@@ -112,6 +136,7 @@ class GatewayLinkMachine {
       if (busy_lanes.contains(lane)) break;
       const PassedFrame& frame = frames.emplace_back(std::move(link.passed_frames.front()));
       link.passed_frames.pop_front();
+      link.held_permits.erase(lane);
       link.passed_bytes -= sizeof frame + frame.content.size();
       size_t& passed_count = link.passed_count_by_lane[lane];
       --passed_count;
@@ -250,7 +275,7 @@ class GatewayLinkMachine {
     OrderEntryMachine::Draft& draft = admission.draft;
     const Permit* permit = valid_permit(link, head.lane, admission.now_ns);
     if (!permit) return Verdict::kNeedsPython;
-    if (!translate(head, content, *permit)) return Verdict::kNeedsPython;
+    if (!translate(*market.engine, head, content, *permit)) return Verdict::kNeedsPython;
     uint32_t count = request_.record_count;
     if (count > market.session_commands_max) return Verdict::kNeedsPython;
     if (draft.command_count + count > admission.commands_max ||
@@ -288,7 +313,7 @@ class GatewayLinkMachine {
   }
 
   // Translates a frame into `request_` and `records_`. Returns false if the frame needs Python.
-  bool translate(const FrameHead& head, View content, const Permit& permit) {
+  bool translate(EnginePort& engine, const FrameHead& head, View content, const Permit& permit) {
     request_ = {};
     records_.clear();
     codec::RequestReader reader(reference.names, permit.member_id, permit.session_id, records_);
@@ -298,11 +323,13 @@ class GatewayLinkMachine {
     if (content.size() > kTranslatedBytesMax) return false;
     if (permit.account_id && own_account.empty()) return false;
 
+    const AccountScope scope{
+        .engine = engine, .member_id = permit.member_id, .account_id = permit.account_id, .account_name = own_account};
     bool is_read = false;
     if (head.kind == FrameHead::kRecords)
-      is_read = read_fixed_commands(content, head.number, own_account, reader, request_);
-    else if (head.kind == FrameHead::kMessage && own_account.empty())
-      is_read = reader.read(content, request_);
+      is_read = read_fixed_commands(content, head.number, scope, reader, request_);
+    else if (head.kind == FrameHead::kMessage)
+      is_read = reader.read(content, request_, scope);
     if (!is_read || request_.record_count == 0) return false;
     return !request_.has_logon && request_.invalid_commands.empty() && request_.mass_cancels.empty();
   }
@@ -374,7 +401,7 @@ class GatewayLinkMachine {
     auto it = links.find(frame.link_id);
     if (it == links.end()) return nullptr;
     Link& link = it->second;
-    if (!is_answered) link.permits.erase(frame.lane);
+    if (!is_answered) revoke_permit(link, frame.lane);
     // Python may be waiting for this frame, to close the link or to take the frames behind it.
     link.needs_python |= link.is_stopped || !link.passed_frames.empty();
     return &link;

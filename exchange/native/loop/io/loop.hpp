@@ -1,8 +1,9 @@
 // The native loop itself: one thread that does the socket I/O, disk writes and engine calls for the state machines.
 //
-// Lock order: the engine, the loop, the gateway links, a wire.
+// Lock order: the engine, the loop, the gateway links or event links, a wire.
 #pragma once
 
+#include "events/event_links.hpp"
 #include "io/gateway_links.hpp"
 #include "log/wal_framer.hpp"
 #include "orders/order_entry_machine.hpp"
@@ -146,6 +147,18 @@ class Loop {
       if (!all_inputs_.add(gateways->input_fd(), kGatewaysKey)) throw_errno();
       gateways_ = std::move(gateways);
     });
+  }
+
+  // Publishes each entry's events from now on, as soon as it is applied.
+  void publish_to(std::shared_ptr<EventLinks> event_links) {
+    Lock lock(mutex_);
+    event_links_ = std::move(event_links);
+  }
+
+  // Wakes the loop for gateway frames that did not come from a socket.
+  void look_again() {
+    Lock lock(mutex_);
+    wake();
   }
 
   // Lends an OUCH session and its socket to the loop. Returns false if Python has to keep them.
@@ -494,6 +507,7 @@ class Loop {
     };
     orders_->answer(result, send_packets, monotonic_ns);
     if (gateways_) gateways_->update([&](GatewayLinkMachine& machine) { answer_gateways(machine); });
+    if (event_links_) publish_events();
     // Without a follower, no other copy would show that this entry was acknowledged. So the mark is due at once.
     if (links_.empty()) durable_mark_due_ns_ = 0;
     return true;
@@ -512,6 +526,13 @@ class Loop {
     orders_->is_ring_urgent |= position != ring.size();
   }
 
+  // Publishes the ring's entries, unless Python has yet to publish earlier ones. It then has to do these too.
+  void publish_events() {
+    auto batch_of = [](const OrderEntryMachine::AppliedEntry& applied) { return View(applied.batch); };
+    bool is_published = event_links_->publish(orders_->ring_entries() | std::views::transform(batch_of));
+    orders_->is_ring_urgent |= !is_published;
+  }
+
   std::mutex mutex_;
   EventFd wakeup_signal_;  // Interrupts the wait of the loop's thread.
   EventFd ring_signal_;
@@ -523,6 +544,7 @@ class Loop {
   std::vector<WalFramer::WrittenRecords> written_;  // The journal has yet to adopt these.
   std::shared_ptr<MarketContext> market_;
   std::shared_ptr<GatewayLinks> gateways_;
+  std::shared_ptr<EventLinks> event_links_;
   std::optional<OrderEntryMachine> orders_;  // Only a primary has one.
   Wires links_;  // The replication links, in the order of the grant's peers.
   std::string envelope_;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
@@ -31,27 +32,58 @@ struct TlsError : std::runtime_error {
 
 using TlsContext = std::shared_ptr<SSL_CTX>;
 
-// Loads an identity from PEM files. With `ca_path`, the peer must present a certificate from that CA.
-inline TlsContext load_tls_context(const std::string& certificate_path, const std::string& key_path,
-                                   const std::string& ca_path) {
-  auto check = [](bool has_succeeded) {
-    if (!has_succeeded) throw TlsError();
-  };
+inline void check_tls(bool has_succeeded) {
+  if (!has_succeeded) throw TlsError();
+}
+
+inline TlsContext new_tls_context(int verify_mode) {
   ERR_clear_error();
   TlsContext owner(SSL_CTX_new(TLS_method()), SSL_CTX_free);
   SSL_CTX* context = owner.get();
-  check(context != nullptr);
+  check_tls(context != nullptr);
+  SSL_CTX_set_security_level(context, std::max(SSL_CTX_get_security_level(context), 2));
+  SSL_CTX_set_verify(context, verify_mode, nullptr);
+  check_tls(SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION));
+  check_tls(SSL_CTX_set_num_tickets(context, 0));  // Sessions are never resumed.
+  return owner;
+}
+
+// Loads an identity from PEM files. With `ca_path`, the peer must present a certificate from that CA.
+inline TlsContext load_tls_context(const std::string& certificate_path, const std::string& key_path,
+                                   const std::string& ca_path) {
+  TlsContext owner =
+      new_tls_context(ca_path.empty() ? SSL_VERIFY_NONE : SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT);
+  SSL_CTX* context = owner.get();
   // Without this callback, OpenSSL would ask for a key's password at the terminal.
   SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return 0; });
-  SSL_CTX_set_security_level(context, std::max(SSL_CTX_get_security_level(context), 2));
-  int verify_mode = ca_path.empty() ? SSL_VERIFY_NONE : SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
-  SSL_CTX_set_verify(context, verify_mode, nullptr);
-  check(SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION));
-  check(SSL_CTX_set_num_tickets(context, 0));  // Sessions are never resumed.
-  check(SSL_CTX_use_certificate_chain_file(context, certificate_path.c_str()) == 1);
-  check(SSL_CTX_use_PrivateKey_file(context, key_path.c_str(), SSL_FILETYPE_PEM) == 1);
-  check(SSL_CTX_check_private_key(context) == 1);
-  if (!ca_path.empty()) check(SSL_CTX_load_verify_locations(context, ca_path.c_str(), nullptr) == 1);
+  check_tls(SSL_CTX_use_certificate_chain_file(context, certificate_path.c_str()) == 1);
+  check_tls(SSL_CTX_use_PrivateKey_file(context, key_path.c_str(), SSL_FILETYPE_PEM) == 1);
+  check_tls(SSL_CTX_check_private_key(context) == 1);
+  if (!ca_path.empty()) check_tls(SSL_CTX_load_verify_locations(context, ca_path.c_str(), nullptr) == 1);
+  return owner;
+}
+
+// The context of a client without an identity. The server's certificate must be for `host`, a name or an address,
+// and from one of the CAs in `roots_pem`, or of the system if that is empty.
+inline TlsContext client_tls_context(View roots_pem, const std::string& host) {
+  TlsContext owner = new_tls_context(SSL_VERIFY_PEER);
+  SSL_CTX* context = owner.get();
+  if (roots_pem.empty()) {
+    check_tls(SSL_CTX_set_default_verify_paths(context) == 1);
+  } else {
+    std::unique_ptr<BIO, decltype(&BIO_free)> pem(BIO_new_mem_buf(roots_pem.data(), static_cast<int>(roots_pem.size())),
+                                                  BIO_free);
+    check_tls(pem != nullptr);
+    using Certificate = std::unique_ptr<X509, decltype(&X509_free)>;
+    while (Certificate root{PEM_read_bio_X509(pem.get(), nullptr, nullptr, nullptr), X509_free})
+      check_tls(X509_STORE_add_cert(SSL_CTX_get_cert_store(context), root.get()) == 1);
+  }
+  // OpenSSL checks no name if it is given an empty one.
+  check_tls(!host.empty());
+  X509_VERIFY_PARAM* expected = SSL_CTX_get0_param(context);
+  bool is_address = X509_VERIFY_PARAM_set1_ip_asc(expected, host.c_str()) == 1;
+  if (!is_address) check_tls(X509_VERIFY_PARAM_set1_host(expected, host.data(), host.size()) == 1);
+  ERR_clear_error();
   return owner;
 }
 

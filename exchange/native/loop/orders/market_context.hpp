@@ -15,6 +15,7 @@ struct MarketContext {
   RateMeters meters;
   LatencyHistograms latencies;
   OuchTables tables;
+  std::string order_flow_kinds;  // A flag for each kind of event that changes no reference data, status or notice.
 
   size_t entry_commands_max = 0;
   size_t entry_bytes_max = 0;

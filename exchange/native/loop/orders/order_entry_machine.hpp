@@ -44,6 +44,9 @@ class OrderEntryMachine {
   // At either limit, no session is read until Python empties the ring. Python's own queue, which it bounds, goes on.
   static constexpr size_t kRingEntriesMax = 1024;
   static constexpr size_t kRingBytesMax = 4 << 20;
+  // At either size Python is called, so that a query never waits long for it to fold the ring.
+  static constexpr size_t kPageEntries = 256;
+  static constexpr size_t kPageBytes = 512 << 10;
   // The longest command record that an OUCH session produces.
   static constexpr size_t kCommandBytesMax = 96;
 
@@ -91,6 +94,7 @@ class OrderEntryMachine {
     std::vector<ReturnedSession> returned_sessions;
     std::map<uint32_t, uint64_t> packets_sent;  // By session id.
     size_t batch_bytes = 0;
+    bool has_rare_event = false;  // A batch has more than order flow.
   };
 
   // These sessions were given back, and the driver has yet to return their sockets.
@@ -220,6 +224,7 @@ class OrderEntryMachine {
 
   RingPage take_page() {
     is_ring_urgent = false;
+    had_last_page_rare_event_ = ring_.has_rare_event;
     is_next_entry_awaited_ |= !ring_.returned_sessions.empty();
     return std::exchange(ring_, {});
   }
@@ -285,7 +290,7 @@ class OrderEntryMachine {
     store_crc(draft.entry, 0);
   }
 
-  // `kind_flags` is one of the `OuchTables` that have a flag for each kind of event.
+  // `kind_flags` has a flag for each kind of event.
   static bool is_flagged(const std::string& kind_flags, View batch, size_t event_at) {
     return kind_flags.at(static_cast<uint8_t>(batch[event_at + kEventKindAt]));
   }
@@ -296,6 +301,13 @@ class OrderEntryMachine {
       has_recalling_event |= is_flagged(market_.tables.recalling_kinds, batch, event_at);
     });
     return has_recalling_event;
+  }
+
+  bool has_rare_event(View batch) const {
+    bool is_order_flow = true;
+    ouch::each_event(
+        batch, [&](size_t event_at, View) { is_order_flow &= is_flagged(market_.order_flow_kinds, batch, event_at); });
+    return !is_order_flow;
   }
 
   // Fills the `output` of each session that the batch concerns, and returns those sessions.
@@ -358,7 +370,11 @@ class OrderEntryMachine {
                              .events_digest = Digest(result.events_digest),
                              .rules_version = result.rules_version});
     in_flight_.reset();
-    is_ring_urgent |= follows_return || has_submissions || is_ring_full();
+    ring_.has_rare_event |= has_rare_event(result.batch);
+    // After a page with a rare event, Python comes back soon by itself.
+    bool has_news = ring_.has_rare_event && !had_last_page_rare_event_;
+    bool is_page_full = ring_.entries.size() >= kPageEntries || ring_.batch_bytes >= kPageBytes;
+    is_ring_urgent |= follows_return || has_submissions || has_news || is_page_full;
   }
 
   MarketContext& market_;
@@ -371,6 +387,7 @@ class OrderEntryMachine {
   std::unordered_multimap<View, LentSession*> sessions_by_prefix_;
   std::deque<LentSession*> ready_sessions_;
   RingPage ring_;
+  bool had_last_page_rare_event_ = false;
   bool is_next_entry_awaited_ = false;  // Python has taken a returned session, which may have commands in that entry.
 };
 

@@ -13,6 +13,8 @@ from exchange.feeds.readers.event_feed import EventReader
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_filter import filtered, kinds_numbered
 from exchange.model.batches.event_scan import Kinds
+from exchange.node_api.gateway_link.listener import LinkListener
+from exchange.node_api.servicers.runtime.event_link_call import serve_event_link
 from exchange.rpc.access.access_log import AccessLog, numbers_in
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -42,8 +44,15 @@ class EventServicer:
     """The gRPC servicer that streams raw event batches and the access log to services."""
 
     def __init__(
-        self, core: Core, access_log: AccessLog, replay: Replay | None = None, *, heartbeat_s: float
+        self,
+        core: Core,
+        access_log: AccessLog,
+        replay: Replay | None = None,
+        *,
+        heartbeat_s: float,
+        links: LinkListener | None = None,
     ) -> None:
+        self._links = links
         self._replay = replay
         self._core = core
         self._access_log = access_log
@@ -69,6 +78,7 @@ class EventServicer:
         only = kinds_numbered(request.event_kinds) if request.event_kinds else None
         seq, ts_ns = request.after_seq, request.after_ts_ns
         with core.feeds.events.subscribe() as reader:
+            reader.want(mask, request.linger_ms / 1000, max(seq, request.awaited_seq))
             await self._check_start(reader, seq, ts_ns)
             yield self._message(seq, ts_ns, heartbeat=True)
             sent_seq, quiet_until = seq, 0.0
@@ -105,6 +115,12 @@ class EventServicer:
             elif seq > sent_seq:
                 yield self._message(seq, ts_ns)
         raise call.end_of_stream()
+
+    def OpenEventLink(
+        self, request: pb.OpenEventLinkRequest, call: Call
+    ) -> AsyncIterator[pb.OpenEventLinkResponse]:
+        """Offer an event link, and keep it open for as long as this node's streams may go on."""
+        return serve_event_link(self._core, self._links, call)
 
     async def ReplayEvents(
         self, request: pb.ReplayEventsRequest, call: Call

@@ -11,6 +11,7 @@ import pytest
 
 from cli.local.demo.starter_market import set_up
 from cli.security import pki
+from exchange.api.v1 import common_pb2
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import AsyncClient, AuthenticationError, ClientError, Terms, Tls, instrument
 from exchange.client.channel.command_tracker import CommandTracker
@@ -23,6 +24,8 @@ from exchange.client.transport.caller import submit_plain
 from exchange.config.node_config import LimitsConfig, NodeConfig, TlsConfig
 from exchange.native.loop import why_unavailable
 from exchange.node_api.gateway_link import connection
+from exchange.node_api.session.call_lane import CallLane
+from exchange.node_api.session.session_lane import SessionLane
 from exchange.protocols.gateway_link import frames
 from exchange.protocols.gateway_link.commands import PlainCancel, PlainOrder, PlainReplace
 from exchange.protocols.gateway_link.reports import PlainReport, PlainResult
@@ -223,6 +226,50 @@ async def test_an_investor_is_confined_to_its_account(service, alice):
         assert refusal.value.reason == reason
     with pytest.raises(ClientError, match="whole member"):
         await tail_of(ivy)
+
+
+async def test_an_investor_changes_only_its_own_orders_natively(service, alice, monkeypatch):
+    await service.create_account("alice", "kid", independent=True)
+    ivy = acting(service, Principal(member="alice", user="ivy", role="investor", account="kid"))
+    foreign = (await alice.submit_order("ABC", "buy", 1, "99", cl_ord_id="theirs")).reports[0]
+    own = [(await submit_plain(ivy, order(name, price=99)))[0] for name in "abc"]
+    in_python, take = [], CallLane.take
+    monkeypatch.setattr(CallLane, "take", lambda *args: (in_python.append(1), take(*args)))
+
+    replaced = await ivy.replace_order(order_id=own[1].order_id, qty=5)
+    canceled = [await ivy.cancel_order("c"), await ivy.cancel_order(order_id=own[1].order_id)]
+    too_late = await ivy.cancel_order("c")
+    assert not in_python
+    assert (replaced.reports[0].order_qty, replaced.reports[0].account) == (5, "kid")
+    assert [one.reports[0].leaves_qty for one in canceled] == [0, 0]
+    assert too_late.reports[0].reject_reason == common_pb2.REJECT_REASON_TOO_LATE
+
+    for target in ({"order_id": foreign.order_id}, {"orig_cl_ord_id": "theirs"}, {"order_id": 99}):
+        with pytest.raises(ClientError) as refusal:
+            await ivy.cancel_order(**target)
+        assert refusal.value.reason == "UNKNOWN_ORDER"
+    assert (await alice.get_order(order_id=foreign.order_id)).leaves_qty == 1
+
+
+async def test_a_lane_that_never_pauses_returns_to_the_loop(service, monkeypatch):
+    monkeypatch.setattr("exchange.node_api.session.order_channel.OFFER_PERIOD_S", 0.01)
+    monkeypatch.setattr("exchange.node_api.session.order_channel.OFFER_WAIT_S", TIMEOUT_S)
+    trader = await Trader().log_on(acting(service, ALICE))
+    taken, take, sent = [], SessionLane.take, []
+
+    def take_and_send_more(lane, commands):
+        """So a frame always waits when Python has answered the one before."""
+        taken.append(commands)
+        take(lane, commands)
+        sent.append(trader.send(order(f"o{len(sent)}", price=1)))
+
+    monkeypatch.setattr(SessionLane, "take", take_and_send_more)
+    sent.append(trader.send(order("unusual", symbol="NONE")))
+    await eventually(lambda: sent[-1].done() or len(sent) > 2000)
+
+    assert len(taken) == len(sent) - 1 < 2000
+    order_ids = [one.result().reports[0].order_id for one in sent[1:]]
+    assert order_ids == sorted(set(order_ids))
 
 
 async def test_a_member_over_its_rate_is_refused_and_another_is_not(tmp_path):
