@@ -137,6 +137,7 @@ nav:
       - internals/replication.md
       - internals/native-path.md
       - internals/gateway-link.md
+      - internals/event-link.md
       - internals/storage.md
       - internals/formats.md
       - internals/web-extending.md

@@ -12,7 +12,15 @@ from pathlib import Path
 from tests.sanitize.tree import LINKS, OUCH, build, run_tests
 
 TREE = Path("build/sanitize-threads")
-TESTS = (*(f"{OUCH}/test_ouch_{name}.py" for name in ("threads", "native", "tls")), *LINKS)
+EVENT_LINKS = (
+    "tests/exchange/services/itch/test_relay.py",
+    "tests/exchange/services/runtime/cluster/test_live_feed.py",
+)
+TESTS = (
+    *(f"{OUCH}/test_ouch_{name}.py" for name in ("threads", "native", "tls")),
+    *LINKS,
+    *EVENT_LINKS,
+)
 TOO_LONG = f"{OUCH}/test_ouch_native.py::test_both_paths_give_the_same_messages[1000"
 SUPPRESSIONS = Path(__file__).resolve().with_name("threads.supp")
 

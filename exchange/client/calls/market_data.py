@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 
 from exchange.api.v1 import market_data_service_pb2 as pb
 from exchange.client.calls.generated import PlainCalls
 from exchange.client.feeds.local_book import LocalBook
 from exchange.client.shards.streams import routed_messages
-from exchange.client.transport.streams import Call, ResumingStream, news
+from exchange.client.transport.streams import Call, Response, ResumingStream, news
 
 
 class MarketDataCalls(PlainCalls):
@@ -33,14 +33,27 @@ class MarketDataCalls(PlainCalls):
         def open_stream(
             via: MarketDataCalls, seq: int, _: object, *, moved: bool = False
         ) -> Call[pb.SubscribeTradesResponse]:
-            request = pb.SubscribeTradesRequest(symbol=symbol, start_seq=seq, from_arrival=moved)
-            return via._market_data.SubscribeTrades(request, metadata=via._metadata)
+            def subscribe(start: int) -> Call[pb.SubscribeTradesResponse]:
+                request = pb.SubscribeTradesRequest(
+                    symbol=symbol, start_seq=start, from_arrival=moved
+                )
+                return via._market_data.SubscribeTrades(request, metadata=via._metadata)
+
+            return self._subscribed(symbol, subscribe, seq, is_book=False)
 
         after_move = partial(open_stream, moved=True) if follow_moves else None
         messages = routed_messages(
             self, open_stream, [symbol], start_seq, is_history=True, after_move=after_move
         )
         return ResumingStream(messages, lambda message: list(message.trades), start_seq)
+
+    def _subscribed(
+        self, symbol: str, subscribe: Callable[[int], Call[Response]], seq: int, *, is_book: bool
+    ) -> Call[Response]:
+        if self.market_link is None:
+            return subscribe(seq)
+        call: Call[Response] = self.market_link.call(symbol, subscribe, seq, is_book=is_book)
+        return call
 
     def watch_trading_status(
         self, *symbols: str
@@ -68,7 +81,10 @@ class MarketDataCalls(PlainCalls):
         request = pb.SubscribeOrderBookRequest(symbol=symbol)
 
         def open_stream(via: MarketDataCalls, *_: object) -> Call[pb.SubscribeOrderBookResponse]:
-            return via._market_data.SubscribeOrderBook(request, metadata=via._metadata)
+            def subscribe(_: int) -> Call[pb.SubscribeOrderBookResponse]:
+                return via._market_data.SubscribeOrderBook(request, metadata=via._metadata)
+
+            return self._subscribed(symbol, subscribe, 0, is_book=True)
 
         book = LocalBook(symbol)
         messages = routed_messages(self, open_stream, [symbol])

@@ -164,6 +164,7 @@ class Caller:
         if tls:
             self.dialer.roots = lambda: tls.current().root_certificates
         self.uses_link = False  # set by the services of a venue
+        self.market_link: Any = None  # likewise; `MarketLink` of the services' runtime
         self.probes_services = False  # likewise, for calls that a customer waits for
         self._is_open = True
         self._turns, self._cancel_turns = _turns(), _turns()

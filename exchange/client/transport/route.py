@@ -98,7 +98,7 @@ class NodeConnection:
         host: str = "",
         cluster: Sequence[str] = (),
     ) -> None:
-        self.open, self._host, self._cluster = connect, host, tuple(cluster)
+        self.open, self.host, self._cluster = connect, host, tuple(cluster)
         self.channel: grpc.aio.Channel = connect()
         self.is_direct = is_direct
         self.was_replaced = self.has_orders = False
@@ -126,7 +126,7 @@ class NodeConnection:
         )
         call = method(metadata=metadata)
         self.hold(call)
-        dial = partial(dialer.connect, self._cluster, self._host, call.done) if dialer else None
+        dial = partial(dialer.connect, self._cluster, self.host, call.done) if dialer else None
         opened = OrderChannel(call, on_silent, self._why_cancelled, dial)
         self.order_channels[metadata] = opened
         opened.is_retired = self._is_left

@@ -11,6 +11,7 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from enum import IntFlag
+from typing import NamedTuple
 
 from exchange.errors import OperatorFault
 from exchange.feeds.market.candles import DAY
@@ -20,12 +21,12 @@ from exchange.feeds.market.trading_states import TradingState
 from exchange.model.batches.batch import EventBatch, runs_of
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.enums import BreakerScope, InstrumentStatus, Phase
-from exchange.model.event import Event, InstrumentChanged, PhaseChanged
+from exchange.model.event import Event, InstrumentChanged, PhaseChanged, TradingDayChanged
 from exchange.model.market.auction_event import BreakerTripped, Indicative
 from exchange.model.market.instrument import Instrument
 from exchange.model.notation.nasdaq_limits import FIELD_MAX, PRICE_UNIT, SYMBOL_BYTES, refusal
 from exchange.model.venue.venue_settings import PAPER_MIC, PERPETUAL_SUFFIX, SPOT_SUFFIX
-from exchange.model.wire.codec import EventRecord
+from exchange.model.wire.codec import EventRecord, encode_batch, encode_event
 from exchange.native.topics import SCAN
 from exchange.protocols.moldudp64 import split_messages
 from exchange.services.itch.config import SessionContent
@@ -46,6 +47,21 @@ class Encoding(IntFlag):
     OMIT_UNFIT = 1
     ORDER_IDS = 2
     NO_CROSSES = 4
+
+
+class NativeEncoding(NamedTuple):
+    """What the native relay needs to encode a feed's order flow from its present state on.
+
+    Attributes:
+        control_kinds: a flag for each kind of event whose batch only the feed can encode.
+        queues: as `OrderQueues.save`.
+        phases: an event batch that gives each instrument its phase.
+    """
+
+    control_kinds: bytes
+    options: int
+    queues: tuple[int, bytes]
+    phases: bytes
 
 
 class ItchFeed:
@@ -71,6 +87,20 @@ class ItchFeed:
         self._table = b""
         self._problems: list[str] | None = None
         self._admit(self.market.directory.instruments())
+
+    @property
+    def symbol_table(self) -> bytes:
+        """The native encoder's table of the instruments on the feed."""
+        return self._table
+
+    def native_encoding(self) -> NativeEncoding | None:
+        """None if the relay cannot encode this feed."""
+        directory = self.market.directory
+        numbers = (one.instrument_id for one in directory.instruments())
+        phases = [PhaseChanged(number, directory.phase(number), 0, "", "") for number in numbers]
+        batch = encode_batch(0, 0, 1, [encode_event(event, 0) for event in phases])
+        controls = bytes(map(max, self._CONTROLS.flags, kinds_of(TradingDayChanged).flags))
+        return NativeEncoding(controls, self._options, self._queues.save(), batch)
 
     def snapshot(self) -> bytes:
         """Messages that build the current state; they also open a session."""

@@ -79,6 +79,13 @@ class MessageLog:
                     break
         return found[:count]
 
+    def is_beyond_end(self, request: bytes) -> bool:
+        """Whether a retransmission request asks for messages that are newer than these."""
+        if len(request) != HEADER.size:
+            return False
+        _, sequence, count = HEADER.unpack(request)
+        return bool(sequence + min(count, _MESSAGES_PER_PACKET_MAX) > self.next_sequence)
+
     def answer(self, request: bytes) -> bytes:
         """The one packet that answers a retransmission request; b"" if there is none."""
         if len(request) != HEADER.size or not request.startswith(self._name):

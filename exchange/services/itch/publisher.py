@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import socket
+from collections.abc import Callable
 from contextlib import aclosing
 from typing import cast
 
@@ -21,6 +22,7 @@ from exchange.services.itch.feed import ItchFeed
 from exchange.services.itch.full_feed import FullFeed
 from exchange.services.itch.message_log import SCHEMA, MessageLog
 from exchange.services.itch.recovery import RecoveryLimiter, Retransmitter, SoupServer
+from exchange.services.itch.relay import RelayedFeed, RelayedPage, RelayTarget
 from exchange.services.itch.suspending_feed import SuspendingFeed
 from exchange.services.runtime import Context, Position
 from exchange.services.runtime.folding.local_cache import LocalCache, open_rewound_cache
@@ -28,6 +30,9 @@ from exchange.services.runtime.folding.starting import follow, is_pruned, saved_
 from exchange.services.runtime.state.rewinding import Rewind
 
 HEARTBEAT_S = 1.0
+LINGER_S, PROMPT_LINGER_S = 0.1, 0.002
+"""How far the message log trails the relay: usually, and while parity or a replay waits for it."""
+
 PROBLEMS_SHOWN = 5
 REPLAY_PORT, SNAPSHOT_PORT = 26400, 26401
 
@@ -69,13 +74,15 @@ async def publish(ctx: Context[Config]) -> None:
         messages.flush()
         return msgspec.structs.replace(saved, image=market.image())
 
-    async for page in follow(ctx, market, cache, state, prefer=ctx.config.source):
-        packets = messages.append(feed.apply_all(page.batches))
-        with saved_at_stop(ctx, market, cache, state):
-            if is_live:
-                await line.send(packets)
-            elif is_live := market.seq >= live_from:  # the backlog is for recovery, not multicast
-                await line.open()
+    pages = follow(ctx, market, cache, state, prefer=ctx.config.source, live=line.reader)
+    async with aclosing(pages):
+        async for page in pages:
+            relayed, packets = line.reader.record(page.batches)
+            with saved_at_stop(ctx, market, cache, state):
+                if is_live:
+                    await line.send(packets, relayed)
+                elif is_live := market.seq >= live_from:  # the backlog is only for recovery
+                    await line.open()
 
 
 async def _session(
@@ -122,12 +129,19 @@ class _LineSender:
         self._ctx, self._feed, self._messages = ctx, feed, messages
         self._fec = ParityCodec() if ctx.config.fec else None
         self._noticed: set[int] = set()
+        self._replay: SoupServer | None = None
+        self.reader = RelayedFeed(feed, messages, self._linger_s, ctx.fail)
+
+    def _linger_s(self) -> float:
+        is_awaited = self._fec or (self._replay and self._replay.has_clients)
+        return PROMPT_LINGER_S if is_awaited else LINGER_S
 
     async def open(self) -> None:
         ctx, config = self._ctx, self._ctx.config
         sources = RecoveryLimiter(config.allowed_sources, config.requests_per_s)
-        replay = SoupServer(self._messages, sources, None)
-        snapshots = SoupServer(self._messages, sources, self._feed.snapshot)
+        catch_up = self.reader.catch_up
+        self._replay = replay = SoupServer(self._messages, sources, None, catch_up=catch_up)
+        snapshots = SoupServer(self._messages, sources, self._feed.snapshot, catch_up=catch_up)
         first = await self._serve("itch-replay", replay, config.replay_listen, REPLAY_PORT)
         second = await self._serve(
             "itch-snapshot", snapshots, config.snapshot_listen, SNAPSHOT_PORT
@@ -138,7 +152,12 @@ class _LineSender:
         requests = Counter(
             "lockstep_itch_requests", "Retransmission requests.", ("outcome",), registry=ctx.metrics
         )
-        protocol = Retransmitter(self._messages, sources, lambda how: requests.labels(how).inc())
+        protocol = Retransmitter(
+            self._messages,
+            sources,
+            lambda how: requests.labels(how).inc(),
+            after_catch_up=self._after_catch_up,
+        )
         try:
             loop = asyncio.get_running_loop()
             listener, _ = await loop.create_datagram_endpoint(lambda: protocol, local_addr=local)
@@ -156,8 +175,16 @@ class _LineSender:
         ctx.publish("itch-retransmit", "{}:{}".format(*local))
         if self._fec:
             ctx.publish("itch-fec", "{}:{}".format(*self._parity))
+        self.reader.start(RelayTarget(out, self._data, keeps_packets=bool(self._fec)))
         ctx.spawn(self._beat())
         ctx.ready()
+
+    def _after_catch_up(self, answer: Callable[[], None]) -> None:
+        async def later() -> None:
+            await self.reader.catch_up()
+            answer()
+
+        self._ctx.spawn(later())
 
     async def _serve(self, name: str, server: SoupServer, address: str, usual_port: int) -> int:
         ctx = self._ctx
@@ -179,21 +206,33 @@ class _LineSender:
         )
         return port
 
-    async def send(self, packets: list[bytes]) -> None:
+    async def send(self, packets: list[bytes], relayed: RelayedPage) -> None:
+        if relayed.batch_count:
+            self._report_send(self._data, relayed.error)
+        for at in range(0, len(relayed.packets), GROUP):
+            self._send_parity(list(relayed.packets[at : at + GROUP]))
         for at in range(0, len(packets), GROUP):
             if at:
                 await asyncio.sleep(0)
             self._multicast(group := packets[at : at + GROUP], self._data)
-            if self._fec:
-                self._multicast(self._fec.parity(group), self._parity)
+            self._send_parity(group)
+        self.reader.resume()
+
+    def _send_parity(self, group: list[bytes]) -> None:
+        if self._fec:
+            self._multicast(self._fec.parity(group), self._parity)
 
     def _multicast(self, packets: list[bytes], to: tuple[str, int]) -> None:
         try:
             for packet in packets:
                 self._socket.sendto(packet, to)
-            self._ctx.alarm("multicast", "")
         except OSError as error:
-            self._ctx.alarm("multicast", f"cannot send to {to[0]}: {error}")
+            self._report_send(to, error)
+        else:
+            self._report_send(to, None)
+
+    def _report_send(self, to: tuple[str, int], error: OSError | None) -> None:
+        self._ctx.alarm("multicast", f"cannot send to {to[0]}: {error}" if error else "")
 
     async def _beat(self) -> None:
         ctx, messages = self._ctx, self._messages
@@ -201,10 +240,15 @@ class _LineSender:
         omissions = Counter(
             "lockstep_itch_omissions", "Entries with an unfit order or trade.", registry=ctx.metrics
         )
+        relayed = Gauge(
+            "lockstep_itch_event_link", "1 while an event link feeds it.", registry=ctx.metrics
+        )
+        relayed.set_function(lambda: self.reader.is_linked)
         while True:
+            next_sequence = self.reader.next_sequence
             if ctx.connected:
-                self._multicast([messages.header(messages.next_sequence)], self._data)
-            gauge.set(messages.next_sequence)
+                self._multicast([messages.header(next_sequence)], self._data)
+            gauge.set(next_sequence)
             omissions.inc(self._feed.omitted.total())
             await self._report()
             await asyncio.sleep(HEARTBEAT_S)

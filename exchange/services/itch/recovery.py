@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
 from time import monotonic
@@ -55,9 +55,15 @@ class Retransmitter(asyncio.DatagramProtocol):
     """Answers MoldUDP64 requests. Refused ones get no reply, as their source may be forged."""
 
     def __init__(
-        self, messages: MessageLog, sources: RecoveryLimiter, count: Callable[[str], None]
+        self,
+        messages: MessageLog,
+        sources: RecoveryLimiter,
+        count: Callable[[str], None],
+        *,
+        after_catch_up: Callable[[Callable[[], None]], None] = lambda answer: answer(),
     ) -> None:
         self._messages, self._sources, self._count = messages, sources, count
+        self._after_catch_up = after_catch_up
 
     def connection_made(self, transport: Any) -> None:
         """Keep the socket."""
@@ -67,21 +73,41 @@ class Retransmitter(asyncio.DatagramProtocol):
         """Answer one request."""
         if not self._sources.admit(addr[0], monotonic()):
             self._count("refused")
-        elif packet := self._messages.answer(data):
-            self._send(packet, addr)
+        elif self._messages.is_beyond_end(data):  # the relay may have sent those messages
+            self._after_catch_up(lambda: self._answer(data, addr))
+        else:
+            self._answer(data, addr)
+
+    def _answer(self, request: bytes, address: tuple[str, int]) -> None:
+        if packet := self._messages.answer(request):
+            self._send(packet, address)
             self._count("answered")
         else:
             self._count("unavailable")
 
 
 class SoupServer:
-    """A SoupBinTCP server for ITCH recovery: snapshots, or else replay that continues live."""
+    """A SoupBinTCP server for ITCH recovery: snapshots, or else replay that continues live.
+
+    `catch_up` is awaited before a login is answered, so that `messages` has all that was sent.
+    """
 
     def __init__(
-        self, messages: MessageLog, sources: RecoveryLimiter, snapshot: Callable[[], bytes] | None
+        self,
+        messages: MessageLog,
+        sources: RecoveryLimiter,
+        snapshot: Callable[[], bytes] | None,
+        *,
+        catch_up: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
         self._messages, self._sources, self._snapshot = messages, sources, snapshot
+        self._catch_up = catch_up
         self._connections = 0
+
+    @property
+    def has_clients(self) -> bool:
+        """Whether anybody is connected."""
+        return self._connections > 0
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Run one connection."""
@@ -121,6 +147,8 @@ class SoupServer:
             for login in session.receive(data, monotonic()):
                 if not isinstance(login, soup.SoupLogin):
                     raise soup.SoupError("this feed takes no messages")
+                if self._catch_up:
+                    await self._catch_up()
                 if sequence := self._answer(login, session, writer):
                     sender = tasks.create_task(self._send(sequence, session, writer))
         if sender:

@@ -31,6 +31,9 @@ class SuspendingFeed(ItchFeed):
         self._suspended: dict[int, Instrument] = {}
         super().__init__(image, content)
 
+    def native_encoding(self) -> None:
+        """Any order can suspend an instrument, so the relay cannot encode this feed."""
+
     def refusal(self, instrument: Instrument) -> str:
         if instrument.instrument_id in self._suspended:
             return "it has an order that ITCH cannot hold"

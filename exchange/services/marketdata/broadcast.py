@@ -35,6 +35,7 @@ class Broadcast:
         self._answers: dict[Hashable, tuple[int, list[bytes]]] = {}
         self._answered_at = 0
         self._is_closed = False
+        self.stream_count = 0
 
     def touch(self, topic: str, *instrument_ids: int) -> None:
         """Wake the readers of these instruments on the next beat."""
@@ -91,7 +92,7 @@ class Broadcast:
         loop = asyncio.get_running_loop()
         question = response, tuple(instrument_ids), variant
         heartbeat_at = 0.0
-        with self.watch(topic, instrument_ids) as woken:
+        with self._counted(), self.watch(topic, instrument_ids) as woken:
             while True:
                 woken.clear()
                 seen, messages = self._answer(question, changes, seen)
@@ -111,6 +112,14 @@ class Broadcast:
                 with suppress(TimeoutError):
                     async with asyncio.timeout_at(heartbeat_at):
                         await woken.wait()
+
+    @contextmanager
+    def _counted(self) -> Iterator[None]:
+        self.stream_count += 1
+        try:
+            yield
+        finally:
+            self.stream_count -= 1
 
     def _answer(self, question: Hashable, changes: Changes, seen: int) -> tuple[int, list[bytes]]:
         seq = self._last_seq()

@@ -28,6 +28,7 @@ from exchange.services.marketdata.products import MarketProducts
 from exchange.services.marketdata.quality import QualityConfig
 from exchange.services.marketdata.servicer import ProductServicer, positive_decimal
 from exchange.services.runtime import Context
+from exchange.services.runtime.cluster.live_feed import LiveFeed
 
 CONSTITUENTS_MAX = 600
 INDICES_MAX = 100
@@ -38,9 +39,16 @@ PUBLISH_S = 1.0
 class LiveServicer(ProductServicer):
     """The gRPC servicer for quotes, candles and indices on the live event stream."""
 
-    def __init__(self, ctx: Context[Any], market: MarketProducts, quality: QualityConfig) -> None:
+    def __init__(
+        self,
+        ctx: Context[Any],
+        market: MarketProducts,
+        quality: QualityConfig,
+        *,
+        live: LiveFeed | None = None,
+    ) -> None:
         super().__init__(market, quality, lambda: max(time.time_ns(), market.ts_ns))
-        self._ctx = ctx
+        self._ctx, self._live = ctx, live or LiveFeed()
         ctx.records.watch(NAMESPACE, IndexDefinition)
         watch_adjustments(ctx.records)
         self._moved = asyncio.Event()
@@ -60,6 +68,7 @@ class LiveServicer(ProductServicer):
         """Wait for every event that the primary has now."""
         seq = (await self._ctx.client.status()).last_seq
         while self._market.seq < seq:
+            self._live.hurry()
             await self._moved.wait()
 
     async def _account(self, account_id: int) -> Account | None:

@@ -145,6 +145,14 @@ class MarketProducts(PublicMarket):
         self.tape.flush()
         return msgspec.structs.replace(self.state, image=self.image(), tickers=dict(self.tickers))
 
+    @property
+    def is_watched(self) -> bool:
+        """Whether a stream is open, or an index drives the circuit breaker."""
+        feeds = self.books, self.trading_status
+        if self.broadcast.stream_count or any(feed.subscriber_count for feed in feeds):
+            return True
+        return any(index.drives_breaker for index in self.state.indices.values())
+
     def close(self) -> None:
         """End all streams."""
         for feed in (self.books, self.trading_status, self.broadcast):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from contextlib import closing
+from contextlib import aclosing, closing
 from functools import partial
 from typing import Annotated
 
@@ -14,6 +14,7 @@ from prometheus_client import Gauge
 from exchange.feeds.market.candles import DAY
 from exchange.model.versions.rules_version import RULES_11
 from exchange.services.marketdata import open_interest
+from exchange.services.marketdata.catching_up import after_catch_up
 from exchange.services.marketdata.live import LiveServicer
 from exchange.services.marketdata.own_symbols import own_symbols_only
 from exchange.services.marketdata.products import MarketProducts, ProductState
@@ -22,10 +23,15 @@ from exchange.services.marketdata.quality import QualityConfig, measure
 from exchange.services.marketdata.servicer import DESCRIPTOR
 from exchange.services.marketdata.tape import SCHEMA, Tape
 from exchange.services.runtime import Context, Service
+from exchange.services.runtime.cluster.connections import PRIMARY
+from exchange.services.runtime.cluster.live_feed import LiveFeed
 from exchange.services.runtime.folding.local_cache import open_rewound_cache
 from exchange.services.runtime.folding.starting import follow, is_pruned
 
 LINGER_MS = 5
+UNWATCHED_LINGER_S = 0.1
+"""Between two pages of an event link while no stream is open. Every call first reads the rest."""
+
 QUALITY_S = 5.0
 PRUNE_S = 60.0
 BREACHES_SHOWN = 5
@@ -58,21 +64,27 @@ async def run(ctx: Context[Config]) -> None:
     market = MarketProducts(
         state, Tape(cache.db), with_accounts=ctx.directory.rules_version < RULES_11
     )
-    servicer = LiveServicer(ctx, market, ctx.config.quality)
-    ctx.spawn(_serve(ctx, market, servicer))
+    live = LiveFeed(lambda: LINGER_MS / 1000 if market.is_watched else UNWATCHED_LINGER_S)
+    servicer = LiveServicer(ctx, market, ctx.config.quality, live=live)
+    ctx.spawn(_serve(ctx, market, servicer, live))
+    pages = follow(ctx, market, cache, market.saved, linger_ms=LINGER_MS, prefer=PRIMARY, live=live)
     with closing(market):
-        async for page in follow(ctx, market, cache, market.saved, linger_ms=LINGER_MS):
-            market.fold(page.batches)
-            servicer.on_page()
+        async with aclosing(pages):
+            async for page in pages:
+                market.fold(page.batches)
+                servicer.on_page()
 
 
-async def _serve(ctx: Context[Config], market: MarketProducts, servicer: LiveServicer) -> None:
+async def _serve(
+    ctx: Context[Config], market: MarketProducts, servicer: LiveServicer, live: LiveFeed
+) -> None:
     await servicer.catch_up()
     apis = (
         (DESCRIPTOR, servicer),
         *node_api(market, ctx.cluster_id, servicer.age_ns, ctx.home.forks, ctx.home.directory),
     )
-    await ctx.serve_grpc(*apis, policies=[partial(own_symbols_only, ctx.directory.shards)])
+    policies = [partial(after_catch_up, live), partial(own_symbols_only, ctx.directory.shards)]
+    await ctx.serve_grpc(*apis, policies=policies)
     ctx.spawn(servicer.publish_indices())
     ctx.spawn(open_interest.sample(ctx, market, servicer.catch_up))
     ctx.spawn(_watch_quality(ctx, market))

@@ -35,7 +35,9 @@ from exchange.services.runtime.cluster.connections import (
     ClusterConnection,
 )
 from exchange.services.runtime.cluster.consumer import PositionReporter
+from exchange.services.runtime.cluster.event_link_dialer import event_link
 from exchange.services.runtime.cluster.lease import Lease
+from exchange.services.runtime.cluster.live_feed import LiveFeed
 from exchange.services.runtime.cluster.reference_data import take_snapshot
 from exchange.services.runtime.cluster.shard_logs import ShardConnection
 from exchange.services.runtime.history.backfill import stored_pages
@@ -264,6 +266,7 @@ class Shard(Clients):
         prefer: str = STANDBY,
         only: Kinds | None = None,
         quiet_ms: int = 0,
+        live: LiveFeed | None = None,
     ) -> AsyncGenerator[Page, None]:
         """Every batch after a position, once and in order, through failovers and outages.
 
@@ -277,6 +280,7 @@ class Shard(Clients):
             prefer: read from a node in this role (primary, standby, dr) if there is one.
             only: all kinds that the reader looks at. Other events may be missing from a batch.
             quiet_ms: with `kinds`, the least time before a page without batches. See `hurry`.
+            live: for a reader of all kinds, use that node's event link where possible.
 
         Raises:
             SeqNotAvailableError: the next events are pruned, and in neither place.
@@ -288,7 +292,7 @@ class Shard(Clients):
         reference = self._reference
         self._progress[cursor] = cursor.position.seq
         try:
-            async with aclosing(self._pages(cursor, kinds, linger_ms, prefer)) as pages:
+            async with aclosing(self._pages(cursor, kinds, linger_ms, prefer, live)) as pages:
                 async for page in pages:
                     if page.position.seq > reference.position.seq:
                         for is_change, run in runs_of(page.batches, DIRECTORY_KINDS):
@@ -299,12 +303,37 @@ class Shard(Clients):
         finally:
             del self._progress[cursor]
 
+    async def linked_events(self, live: LiveFeed) -> AsyncGenerator[tuple[str, Page], None]:
+        """The pages of one event link to the primary, from now on, each with the cluster's id.
+
+        The first is empty. There are none without a link, and they may be ahead of `directory`.
+        """
+        if not self.has_primary:
+            return
+        async with event_link(self._link, self._link.ranked(PRIMARY)[0]) as link:
+            if link is None:
+                return
+            cursor = EventCursor(link.after_seq, None, 0)
+            yield link.cluster_id, Page([], cursor.position)
+            async with aclosing(live.link_pages(self._link, link, cursor, PRIMARY)) as pages:
+                async for page in pages:
+                    yield link.cluster_id, page
+
     async def _pages(
-        self, cursor: EventCursor, kinds: Kinds | None, linger_ms: int, prefer: str
+        self,
+        cursor: EventCursor,
+        kinds: Kinds | None,
+        linger_ms: int,
+        prefer: str,
+        live: LiveFeed | None,
     ) -> AsyncGenerator[Page, None]:
         while True:
+            if live is None:
+                stream = self._stream.pages(cursor, kinds, linger_ms, prefer)
+            else:
+                stream = live.pages(self._link, cursor, prefer)
             try:
-                async with aclosing(self._stream.pages(cursor, kinds, linger_ms, prefer)) as pages:
+                async with aclosing(stream) as pages:
                     async for page in pages:
                         yield page
             except SeqNotAvailableError as error:

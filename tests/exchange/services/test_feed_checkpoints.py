@@ -38,8 +38,8 @@ async def test_a_stop_saves_the_state_and_a_failure_does_not(
 async def test_itch_saves_its_state_if_it_is_stopped_while_sending(tmp_path, monkeypatch):
     sending = asyncio.Event()
 
-    async def send(_, packets):
-        if packets:
+    async def send(_, packets, relayed):
+        if packets or relayed.batch_count:
             sending.set()
             await asyncio.Event().wait()
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing, contextmanager
 from typing import Any
 
@@ -30,13 +30,14 @@ async def follow(
     cache: LocalCache,
     state: Callable[[], object],
     **options: Any,
-) -> AsyncIterator[Page]:
+) -> AsyncGenerator[Page, None]:
     """The pages after a market's position, with a checkpoint when one is due and at a stop."""
     try:
         with saved_at_stop(ctx, market, cache, state):
-            async for page in ctx.events(Position(market.seq, market.ts_ns), **options):
-                yield page
-                cache.checkpoint(market.seq, state)
+            async with aclosing(ctx.events(Position(market.seq, market.ts_ns), **options)) as pages:
+                async for page in pages:
+                    yield page
+                    cache.checkpoint(market.seq, state)
     except ClientError:  # the next start must meet the same obstacle at once
         cache.checkpoint(market.seq, state, at_once=True)
         raise

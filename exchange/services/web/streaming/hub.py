@@ -15,6 +15,7 @@ from exchange.cancellation import cancel_until_done
 from exchange.client import AsyncClient
 from exchange.services.runtime import Context, Principal
 from exchange.services.runtime.ipc.shared_memory import UsageCounts
+from exchange.services.runtime.peers.market_link import market_link_of
 from exchange.services.web.config import Config
 from exchange.services.web.market.monitor import ClusterMonitor, is_any_live
 from exchange.services.web.problems import RETRIED, Problem, problem_of
@@ -43,6 +44,7 @@ class WebSocketHub:
         self._topics: dict[tuple[str, Hashable], Topic] = {}
         self._tasks: dict[Topic, asyncio.Task[None]] = {}
         self._clients: dict[bool, list[AsyncClient]] = {True: [], False: []}
+        self._market_link = market_link_of(ctx) if ctx.config.primary_topics else None
         self._has_peers = asyncio.Event()
         ctx.spawn(self._beat())
         ctx.cleanup.callback(self._forget_all)
@@ -194,6 +196,7 @@ class WebSocketHub:
         clients = self._clients[followers]
         if all(load[client] >= TOPICS_PER_CONNECTION for client in clients):
             clients.append(self._ctx.connect(followers=followers))
+            clients[-1].market_link = self._market_link
             self._ctx.cleanup.push_async_callback(clients[-1].close)
         return min(clients, key=load.__getitem__)
 

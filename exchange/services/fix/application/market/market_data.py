@@ -33,6 +33,7 @@ from exchange.services.fix.application.instruments.perpetuals import (
 )
 from exchange.services.fix.application.peer import FixPeer, FixRequestHandler
 from exchange.services.runtime import Permission
+from exchange.services.runtime.peers.market_link import market_link_of
 
 DEPTH_MAX = 1000
 BID, OFFER, TRADE = "012"
@@ -97,6 +98,7 @@ class MarketDataHandler(FixRequestHandler):
                 return
         views = [_InstrumentView(peer, message, each) for each in dict.fromkeys(instruments)]
         if message[263] == "1":
+            peer.client.market_link = market_link_of(peer.ctx)
             peer.subscribe(self, message, name, lambda: _follow(views), len(views))
             return
         for view in views:
