@@ -79,7 +79,7 @@ class RemoteBackup(NamedTuple):
         registered = {one.name for one in (*listed.services, *listed.absent)}
         done = {name for name in service_names() if not is_home and load_service(name).spans}
         copies = {name: load_service(name) for name in done & registered}
-        done -= {name for name, one in copies.items() if one.splits and not one.stateless_copies}
+        done -= {name for name, one in copies.items() if one.stores_per_shard}
         skipped = done | STATELESS
         standing_by = set[str]()
         for stores in map(configured_stores, self.configs if is_home else ()):

@@ -81,6 +81,11 @@ class Service:
         """Whether its table has a `database` setting, which the top-level one is the default of."""
         return "database" in self.config.__struct_fields__
 
+    @property
+    def stores_per_shard(self) -> bool:
+        """Whether it `splits`, and its copies have state to back up and rebuild."""
+        return self.splits and not self.stateless_copies
+
     def missing(self) -> str:
         """How to install what it lacks; "" if nothing."""
         absent = [name for name in self.needs if importlib.util.find_spec(name) is None]

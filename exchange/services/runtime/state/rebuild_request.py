@@ -36,9 +36,9 @@ def check_rebuildable(name: str) -> None:
 async def rebuild_everywhere(
     client: AsyncClient, name: str, on_progress: Callable[[int, int], None]
 ) -> list[ServiceStatus]:
-    """As `rebuild_service`, after the copies on the other shards if the service has any."""
+    """As `rebuild_service`, after the copies on the other shards if those have state."""
     rebuilt: list[ServiceStatus] = []
-    if load_service(name).splits and client.is_routed:
+    if load_service(name).stores_per_shard and client.is_routed:
         await client.refresh_shards()
         for shard_name in list(client.shard_directory.shards)[1:]:
             shard = await client.shard(shard_name)

@@ -5,10 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 from unittest import mock
 
+import pytest
+
 from exchange.api.v1 import order_history_service_pb2 as pb
 from exchange.api.v1.order_history_service_pb2_grpc import OrderHistoryServiceStub
 from exchange.services.runtime import Service, definition
 from exchange.services.runtime.peers.shard_copies import ShardCopy
+from exchange.services.runtime.state.rebuild_request import rebuild_everywhere
+from tests.exchange.services.test_sharded import both
 from tests.service_rig import refusal
 from tests.shard_rig import sharded
 from tests.waiting import eventually
@@ -70,3 +74,11 @@ async def test_copies_start_when_their_cluster_joins_and_never_at_home(tmp_path)
 
         await eventually(lambda: roles() == [(True, "s3", 2, 1)] * 2)
         assert not v.host.runners
+
+
+@pytest.mark.slow
+async def test_a_rebuild_leaves_out_copies_without_state(tmp_path):
+    async with both(tmp_path, each=("surveillance",)) as v:
+        (rebuilt,) = await rebuild_everywhere(v.admin, "surveillance", lambda *_: None)
+
+        assert rebuilt.instance == v.context("surveillance").instance
