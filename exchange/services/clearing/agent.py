@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from copy import copy
 from functools import partial
@@ -158,10 +159,9 @@ class ClearingAgent:
         """The scan reads every balance, so a busy market defers it. Returns the next pause."""
         if (wait_s := self._next_scan - (began := time.monotonic())) > 0:
             return min(pause_s, wait_s)
-        for name, problem in (await self._keeper.look(debt_alarms)).items():
+        scan = partial(_debt_alarms, partial(insolvency, real_assets(self._ctx.records)))
+        for name, problem in (await self._keeper.look(scan)).items():
             self._ctx.alarm(name, problem)
-        check = partial(insolvency, real_assets(self._ctx.records))
-        self._ctx.alarm("insolvent", await self._keeper.look(check))
         self._next_scan = began + max(DEBT_SCAN_S, (time.monotonic() - began) / DEBT_SCAN_SHARE)
         return pause_s
 
@@ -303,6 +303,10 @@ class ClearingAgent:
         else:
             await self._keeper.submit(outcome)
         return outcome.error
+
+
+def _debt_alarms(insolvent: Callable[[ClearingBooks], str], books: ClearingBooks) -> dict[str, str]:
+    return debt_alarms(books) | {"insolvent": insolvent(books)}
 
 
 def _work(books: ClearingBooks) -> _PendingWork:

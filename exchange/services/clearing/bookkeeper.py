@@ -52,6 +52,9 @@ LINGER_MS = LONG_PAGE_MS
 MERGED_LINGER_MS = 500
 """Several shards send longer pages, since each page has a fixed cost."""
 
+MERGED_PAGES = 3
+"""Of each shard in one transaction, unless somebody waits."""
+
 IDLE_SAVE_S = 30
 _BOOKED_NS = "booked_ns"
 """The store's mark for the latest log time of any shard that the books have applied."""
@@ -409,10 +412,15 @@ class Bookkeeper:
             )
             async with self._applying:
                 await self._apply(self._goal())
-            if self.ctx.is_sharded:  # one transaction takes a page of each shard
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(self._linger_ms / 1000):
-                        await self._until(self._is_urgent)
+            if self.ctx.is_sharded:
+                await self._rest()
+
+    async def _rest(self) -> None:
+        """Let pages collect for one transaction. Withdrawals wait for holds, so those get fewer."""
+        pages = 1 if self._head.rules.hold_unsettled else MERGED_PAGES
+        with suppress(TimeoutError):
+            async with asyncio.timeout(pages * self._linger_ms / 1000):
+                await self._until(self._is_urgent)
 
     def _is_urgent(self) -> bool:
         is_awaited = any(self.positions[x.number].seq < x.awaited_seq for x in self.ctx.shards)

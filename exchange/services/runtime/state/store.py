@@ -63,6 +63,8 @@ STATE = sa.Table(
 _MOVE = STATE.update().filter_by(service=sa.bindparam("row"), seq=sa.bindparam("former"))
 """Built once: that costs more than running it, and every write does."""
 
+_DELETE, _INSERT = STATE.delete().filter_by(service=sa.bindparam("row")), STATE.insert()
+
 
 class Store:
     """A service's SQL database, with migrations and its position in the event stream.
@@ -331,10 +333,11 @@ class Store:
 
     def save_mark(self, db: sa.Connection, key: str, value: int) -> None:
         """Set one of the `marks`; 0 removes it."""
-        db.execute(STATE.delete().filter_by(service=f"{self.name}!{key}"))
+        row = f"{self.name}!{key}"
+        db.execute(_DELETE, {"row": row})
         self.marks.pop(key, None)
         if value:
-            db.execute(STATE.insert().values(service=f"{self.name}!{key}", seq=value))
+            db.execute(_INSERT, {"service": row, "seq": value})
             self.marks[key] = value
 
     async def rows(self, query: sa.Executable) -> Sequence[sa.Row[Any]]:
