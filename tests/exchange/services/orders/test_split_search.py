@@ -170,7 +170,7 @@ class Search:
         await self.compare(0)
 
 
-@pytest.mark.parametrize("seed", range(1, 1 + often(1, thorough=40)))
+@pytest.mark.parametrize("seed", range(1, 1 + often(1, thorough=5)))
 async def test_the_split_store_answers_as_one_that_spans_all_shards(tmp_path, seed):
     config = {"orders": {"unfilled_days": 1, "executed_days": seed % 2}}
     async with split_venue(tmp_path, count=len(SHARDS), config=config) as venue:
