@@ -138,6 +138,7 @@ nav:
       - internals/native-path.md
       - internals/gateway-link.md
       - internals/event-link.md
+      - internals/fix-native-path.md
       - internals/storage.md
       - internals/formats.md
       - internals/web-extending.md

@@ -156,6 +156,15 @@ class CommandTracker(Generic[Tag]):
         self.unanswered -= post.message.size
         return post
 
+    def settle_single(self, number: int) -> bool:
+        """Take a command out of flight, if it is a post by itself."""
+        post = self.sent.get(number)
+        if post is None or post.message.size != 1:
+            return False
+        del self.sent[number]
+        self.unanswered -= 1
+        return True
+
     def requeue(self) -> None:
         """The connection is lost: what was in flight goes first on the next one, whole."""
         while self.sent:

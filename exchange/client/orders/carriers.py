@@ -49,6 +49,8 @@ JOINED_MAX = 256
 SessionCall = grpc.aio.StreamStreamCall[Any, pb.OrderSessionResponse]
 OnEnd = Callable[[ClientError], None]
 
+_BARE_RESULT = bytes(2)
+"""The fixed result of one command, without reports."""
 _ENDED = Fault("UNAVAILABLE", "STREAM_ENDED", "the exchange ended the stream")
 
 
@@ -59,7 +61,8 @@ class SessionContext(Generic[Tag]):
     Attributes:
         on_answer: gets each post that has all its results, in order.
         on_end: called once for each logon that ends other than by `leave` or `abort`.
-        omit_reports: results need not repeat what the member's report stream has.
+        omit_reports: results need not repeat what the member's report stream has. `on_answer` may
+            then be skipped for a result that says nothing else.
         open_stream: starts an OrderSession call. With it, only a gateway link is preferred to that.
     """
 
@@ -123,7 +126,7 @@ class Carrier(ABC):
         self.logon, self.epoch = pb.LogonAck(), 0
         self.failure: ClientError | None = None
         self.on_end: OnEnd = lambda _: None  # until its owner has it
-        self.is_over = False
+        self.is_over = self.has_results = self.is_on_link = False
         self._session, self._machine, self._line = session, session.machine, line
         self._terms = pb.Logon(cancel_on_disconnect=session.cancel_on_disconnect)
 
@@ -158,6 +161,7 @@ class Carrier(ABC):
         self._line.led_in(call, self.epoch)
 
     def _take(self, results: Sequence[Any]) -> None:
+        self.has_results = self.has_results or bool(results)
         try:
             for post in () if self.is_over else self._machine.answer(results):
                 if not self.is_over:
@@ -198,6 +202,7 @@ class _LaneCarrier(Carrier, Lane):
         terms = pb.LaneOpen(delegation=key.delegation, routing=key.routing, session=self._terms)
         terms.omit_reports = session.omit_reports
         Lane.__init__(self, channel, terms)
+        self.is_on_link = channel.link is not None
 
     async def open(self) -> None:
         await self._answered
@@ -215,8 +220,12 @@ class _LaneCarrier(Carrier, Lane):
             self._logged_on(self.channel.call, message)
             self._answered.set_result(None)
 
-    def receive_records(self, _: int, records: bytes) -> None:
-        self._take(read_results(records))
+    def receive_records(self, first_no: int, records: bytes) -> None:
+        is_bare = records == _BARE_RESULT and self._session.omit_reports and not self.is_over
+        if is_bare and self._machine.settle_single(first_no):
+            self.has_results = True
+        else:
+            self._take(read_results(records))
 
     def ended(self, ending: LaneEnd) -> None:
         if self.logon.session_id:

@@ -5,7 +5,7 @@ The node ends a tail at anything rare, such as a bust. The stream then fills the
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Callable, Sequence
 from typing import Any, cast
 
 import grpc
@@ -36,17 +36,27 @@ class PlainPage(msgspec.Struct, gc=False):
 
 
 Page = PlainPage | pb.SubscribeExecutionsResponse
+TakeRecords = Callable[[int, int, bytes], bool]
+"""Gets a frame's epoch, position and fixed records. Returns whether it has handled them."""
 
 
 def report_pages(
-    caller: Caller, start_seq: int, *, member: str, source_prefix: str
+    caller: Caller,
+    start_seq: int,
+    *,
+    member: str,
+    source_prefix: str,
+    take_records: TakeRecords | None = None,
 ) -> AsyncGenerator[Page, None]:
-    """As `execution_pages` of one shard, for a caller that may see the whole member."""
+    """As `execution_pages` of one shard, for a caller that may see the whole member.
+
+    While the caller waits for the next page, `take_records` is offered each frame first.
+    """
 
     def open_stream(seq: int) -> Call[Page]:
         request = pb.SubscribeExecutionsRequest(member=member, source_prefix=source_prefix)
         request.start_seq = seq
-        return cast("Call[Page]", _SplicedReportStream(caller, request))
+        return cast("Call[Page]", _SplicedReportStream(caller, request, take_records))
 
     return messages_of(caller, open_stream, start_seq)
 
@@ -57,7 +67,13 @@ class _SplicedReportStream:
     Without a link, all come from the stream.
     """
 
-    def __init__(self, caller: Caller, request: pb.SubscribeExecutionsRequest) -> None:
+    def __init__(
+        self,
+        caller: Caller,
+        request: pb.SubscribeExecutionsRequest,
+        take_records: TakeRecords | None = None,
+    ) -> None:
+        self._take_records = take_records
         self._caller, self._request, self._line = caller, request, caller.line
         self._stream: SharedStream | None = SharedStream(caller, request)
         self._tail: _TailLane | None = None
@@ -74,7 +90,8 @@ class _SplicedReportStream:
                 self._stream, self._streamed_to = None, page.seq
             return page
         self.times_itself = True
-        while (page := await cast("_TailLane", self._tail).read()).seq < self._streamed_to:
+        tail = cast("_TailLane", self._tail)
+        while (page := await tail.read(self._take_records)).seq < self._streamed_to:
             pass
         for rows in (page.reports, page.mass_cancel_reports):
             while rows and rows[0].exec_id <= self._streamed_to:
@@ -108,10 +125,16 @@ class _TailLane(StreamLane):
         super().__init__(channel, key, request, is_tail=True)
         self._header = ResponseHeader()
         self._unread_bytes = self._silent_ticks = 0
+        self._take_records: TakeRecords | None = None
+        self._taken_seq = 0  # the position that `take_records` has reached past the last page
 
-    async def read(self) -> Any:
-        if not self._messages and not await self._wait():
-            raise TimeoutError  # only `tick` ends a tail without an error
+    async def read(self, take_records: TakeRecords | None = None) -> Any:
+        self._take_records = take_records
+        try:
+            if not self._messages and not await self._wait():
+                raise TimeoutError  # only `tick` ends a tail without an error
+        finally:
+            self._take_records = None
         size, page = self._messages.popleft()
         self._unread_bytes -= size
         return page
@@ -121,6 +144,11 @@ class _TailLane(StreamLane):
         if self._silent_ticks * TICK_S > SILENCE_S:
             self.leave()
             self.ended(LaneEnd(rpc_error(grpc.StatusCode.OK, "")))
+
+    def ended(self, ending: LaneEnd) -> None:
+        if self._taken_seq:  # The reader resumes after the last page that it got.
+            self._put(0, PlainPage(self._header, self._taken_seq, []))
+        super().ended(ending)
 
     def receive(self, response: pb.LaneResponse) -> None:
         self._header = self._parse(response.message).header
@@ -132,6 +160,10 @@ class _TailLane(StreamLane):
         self._put(len(message), page)
 
     def receive_records(self, seq: int, records: bytes) -> None:
+        take = self._take_records
+        if take is not None and not self._messages and take(self._header.epoch, seq, records):
+            self._taken_seq, self._silent_ticks = seq, 0
+            return
         size, (reports, _) = len(records), read_reports(records)
         if self._messages and type(last := self._messages[-1][1]) is PlainPage and last.reports:
             last.reports.extend(reports)
@@ -142,7 +174,7 @@ class _TailLane(StreamLane):
     def _put(self, size: int, page: Page) -> None:
         self._messages.append((size, page))
         self._unread_bytes += size
-        self._silent_ticks = 0
+        self._silent_ticks = self._taken_seq = 0
         self._arrived.set()
         if self._unread_bytes > UNREAD_BYTES_MAX:
             self.leave()

@@ -38,9 +38,11 @@ from exchange.model.store.histories import Fork
 from exchange.model.store.namespaces import (
     FORMER_TERMS,
     HISTORIES,
+    MAP,
     POLICIES,
     SELF,
     SHARED_NAMESPACES,
+    SYMBOLS,
 )
 from exchange.model.store.record_store import RecordChanged
 from exchange.model.venue.editions import EDITIONS, NEWEST_EDITION, default_of, implied_edition
@@ -71,9 +73,13 @@ class Directory:
     """The live reference data: instruments, members, accounts and records, by id and by name.
 
     Event loop thread only.
+
+    Attributes:
+        revision: grows with each change of an instrument, account, rules version or symbol's shard.
     """
 
     def __init__(self) -> None:
+        self.revision = 0
         self.records = Records()
         self.shards = ShardMap(self.records)
         self.versions = InstrumentVersions()
@@ -126,6 +132,7 @@ class Directory:
         for table in vars(self).values():
             if isinstance(table, dict | list | set | Records):
                 table.clear()
+        self.revision += 1
         self.shards.forget_changes()
         for part in parts:
             self._load_part(part)
@@ -182,6 +189,7 @@ class Directory:
                     self._perpetuals[terms.instrument_id] = terms
                 case RulesActivated(version=version):
                     self.rules_version = version
+                    self.revision += 1
                 case KillSwitchChanged(scope=scope, target_id=target_id, engaged=1):
                     self._kill_switches.add((scope, target_id))
                 case KillSwitchChanged(scope=scope, target_id=target_id):
@@ -189,6 +197,7 @@ class Directory:
                 case RecordChanged(deleted=deleted, record=record):
                     value = None if deleted else Record(record.value, record.version)
                     self.records.put(record.namespace, record.key, value)
+                    self.revision += record.namespace in {MAP, SYMBOLS}
                     if record.namespace in SHARED_NAMESPACES:
                         self.shards.note(seq, record.namespace, record.key)
                     elif record.namespace == SELF:
@@ -199,6 +208,7 @@ class Directory:
                     self.shards.note(seq, RISK)
 
     def _put_instrument(self, instrument: Instrument) -> None:
+        self.revision += 1
         previous = self._instruments.get(instrument.instrument_id)
         if previous is None or previous.symbol != instrument.symbol:
             self._naming_order.append(instrument)
@@ -214,6 +224,7 @@ class Directory:
         self._by_member_name[member.name] = member
 
     def _put_account(self, account: Account) -> None:
+        self.revision += 1
         if account.account_id not in self._accounts:
             self._naming_order.append(account)
             insort(self._account_ids, account.account_id)

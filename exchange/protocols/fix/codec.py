@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import time
 import zlib
+from collections.abc import Callable
 from datetime import UTC, datetime
 from functools import lru_cache
 
@@ -95,6 +96,19 @@ class FixDecoder:
         self._buffer = self._buffer[self._at :] + data.decode("latin-1")
         self._at = 0
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether all received bytes have been consumed."""
+        return self._at == len(self._buffer)
+
+    def offer(self, take: Callable[[str, int], int]) -> bool:
+        """Let `take` consume the next message. It gets text and a position, and returns a size."""
+        if self._at == len(self._buffer):
+            return False
+        size = take(self._buffer, self._at)
+        self._at += size
+        return bool(size)
+
     def next_message(self) -> FixMessage | None:
         """The next message, or None until more arrives. Raises GarbledError or TooLargeError."""
         buffer = self._buffer
@@ -173,6 +187,11 @@ def _scan(raw: str) -> tuple[tuple[int, ...], list[str]]:
         tags.append(tag)
         texts.append(raw[start:at])
     return tuple(tags), texts
+
+
+def has_plain_fields(message: FixMessage) -> bool:
+    """Whether a message has neither a data field nor a secret."""
+    return _DATA_TAGS.isdisjoint(message.tags) and _SECRETS.isdisjoint(message.tags)
 
 
 def whole_number(text: str, digits_max: int = 18) -> int | None:

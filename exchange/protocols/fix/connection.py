@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import Any, Protocol, cast
 
 from exchange.protocols.fix.codec import (
@@ -40,6 +41,24 @@ class Application(Protocol):
 
     async def run(self) -> None:
         """Work until the connection's `closed` is set."""
+
+
+class FastPath(Protocol):
+    """Native code that takes a FIX session's ordinary messages in place of its state machine."""
+
+    @property
+    def take(self) -> Callable[[str, int], int]:
+        """Takes the message at a position of a text, and returns its size; or 0 to leave it."""
+
+    @property
+    def take_alone(self) -> Callable[[bytes], bool]:
+        """As `take` and `pass_on`, for bytes that are one message and wait for no commit."""
+
+    def pass_on(self, *, is_commit_due: bool) -> bool:
+        """Act on the messages that were taken. Returns whether that waits for a commit.
+
+        With `is_commit_due` it must wait, because other input or work is not stored yet.
+        """
 
 
 class GroupCommitter:
@@ -81,6 +100,8 @@ class FixConnection(asyncio.Protocol):
         writable: set while the counterparty keeps up. Bulk senders wait for it.
         logged_on: set once the Logons have been exchanged.
         closed: set once the socket is closed.
+        is_stalled: the opposite of `writable`.
+        fast_path: is offered each message first.
     """
 
     transport: asyncio.Transport
@@ -96,6 +117,8 @@ class FixConnection(asyncio.Protocol):
         self.closed = asyncio.Event()
         self.writable.set()
         self.peer = ""
+        self.fast_path: FastPath | None = None
+        self._is_commit_due = self._is_commit_deferred = self._is_drained = self.is_stalled = False
         self._decoder = FixDecoder(LOGON_BYTES_MAX)
         self._is_attached = self._is_held = self._is_behind = self._is_receive_due = False
         self._stalled_at = 0.0
@@ -104,7 +127,7 @@ class FixConnection(asyncio.Protocol):
     def attach(self, session: FixSession) -> None:
         """Run a session on this socket, starting with what has been received."""
         self.session = session
-        session.on_output = self._flush_soon
+        session.on_output = partial(self._flusher.add, self)
         self._is_attached = True
         self._decoder.bytes_max = MESSAGE_BYTES_MAX
         if self.closed.is_set():
@@ -136,22 +159,24 @@ class FixConnection(asyncio.Protocol):
     def after_commit(self, callback: Callable[[], None]) -> None:
         """Call something once, when what the journal holds now has been committed."""
         self._after_commit[callback] = None
+        self._is_commit_due = True
         self._flusher.add(self)
 
     def write(self, commit_error: Exception | None) -> bool:
         """Send what the flusher has just committed. False if the journal has failed."""
         session, error = self.session, commit_error
-        backlog = session.backlog
-        if backlog and error is None and self._can_write():
+        data = b""
+        if error is None and not (self.is_stalled or self.transport.is_closing()):
             try:
-                self.transport.write(session.data_to_send())
+                if data := session.data_to_send():
+                    self.transport.write(data)
             except Exception as unreadable:  # outermost: a resend reads the journal
                 error = unreadable
         if error is not None:  # nothing may be sent that was not stored
             name = session.identity.remote
             log.error("FIX session %s cannot use its journal", name, exc_info=error)
             self._abort()
-        elif backlog and session.backlog and self._can_write():
+        elif data and session.backlog and self._can_write():
             self._flush_soon()
         elif session.state is CLOSED:
             self.close()
@@ -159,6 +184,7 @@ class FixConnection(asyncio.Protocol):
 
     def run_after_commit(self) -> None:
         """Make the calls that waited for the flusher's commit."""
+        self._is_commit_due = self._is_commit_deferred = False
         if self._after_commit:
             callbacks, self._after_commit = self._after_commit, {}
             try:
@@ -169,7 +195,7 @@ class FixConnection(asyncio.Protocol):
                 self._abort()
 
     def _can_write(self) -> bool:
-        return self.writable.is_set() and not self.transport.is_closing()
+        return not (self.is_stalled or self.transport.is_closing())
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Note the socket."""
@@ -178,6 +204,11 @@ class FixConnection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """Pass complete messages to the session."""
+        fast_path = self.fast_path
+        is_alone = self._is_drained and not self._is_commit_due
+        if is_alone and fast_path is not None and fast_path.take_alone(data):
+            self._is_commit_deferred = True
+            return
         self._decoder.feed(data)
         if not self._is_attached:
             self._bytes_before_logon += len(data)
@@ -187,13 +218,17 @@ class FixConnection(asyncio.Protocol):
             self._receive()
 
     def _receive(self) -> None:
-        session, is_behind = self.session, False
+        session, fast_path = self.session, self.fast_path
+        is_behind = has_taken = False
         for _ in range(MESSAGES_PER_TURN):
             if session.state is CLOSED:
                 break
             if self._is_held:
                 is_behind = True
                 break
+            if fast_path is not None and self._decoder.offer(fast_path.take):
+                has_taken = True
+                continue
             try:
                 message = self._decoder.next_message()
             except GarbledError as error:
@@ -206,12 +241,17 @@ class FixConnection(asyncio.Protocol):
             else:
                 if message is None:
                     break
+                self._is_commit_due = True
                 session.receive(message)
         else:
             is_behind = True
-        if session.state is ACTIVE:
-            self.logged_on.set()
-        self._flusher.add(self)
+        if fast_path and has_taken and not fast_path.pass_on(is_commit_due=self._is_commit_due):
+            self._is_commit_deferred = True  # until there is output, or the next tick
+        else:
+            if session.state is ACTIVE:
+                self.logged_on.set()
+            self._flusher.add(self)
+        self._is_drained = not is_behind and self._decoder.is_empty
         if is_behind and not self._is_held:
             self._receive_soon()
         if is_behind != self._is_behind:
@@ -235,6 +275,7 @@ class FixConnection(asyncio.Protocol):
         """End the session and wake all who wait."""
         self.closed.set()
         self.writable.set()
+        self.is_stalled = False
         if not self.first.done():
             self.first.set_result("closed before Logon" if self._bytes_before_logon else "")
         if self._is_attached:
@@ -244,10 +285,12 @@ class FixConnection(asyncio.Protocol):
         """Stop producing, and stop reading requests whose answers would pile up."""
         self._stalled_at = self.loop.time()
         self.writable.clear()
+        self.is_stalled = True
         self._set_reading()
 
     def resume_writing(self) -> None:
         self.writable.set()
+        self.is_stalled = False
         self._set_reading()
         self._flush_soon()
 
@@ -287,5 +330,7 @@ class FixConnection(asyncio.Protocol):
             return
         if not self.writable.is_set() and self.loop.time() - self._stalled_at > STALLED_S_MAX:
             self.session.close(f"the counterparty read nothing for {STALLED_S_MAX} s")
+        if self._is_commit_deferred:
+            self._flush_soon()
         self.session.tick(is_reading=self._is_reading)
         self.loop.call_later(TICK_S, self._tick)

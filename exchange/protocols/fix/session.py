@@ -177,8 +177,16 @@ class FixSession:
         """How many messages and resend ranges wait for `data_to_send`."""
         return len(self._output) + len(self._resends)
 
+    @property
+    def has_gap(self) -> bool:
+        """Whether messages are missing that the counterparty has been asked to resend."""
+        return self.journal.next_in <= self._gap_end
+
     def data_to_send(self) -> bytes:
         """The next bytes to write. A long resend comes in chunks, ahead of newer messages."""
+        if not self._resends:
+            output, self._output = self._output, []
+            return "".join(output).encode("latin-1", "replace")
         frames: list[str] = []
         while self._resends:
             frames += islice(self._resends[0], RESEND_CHUNK - len(frames))
@@ -209,7 +217,7 @@ class FixSession:
             self._send_admin("1", (112, "TEST"))
         elif now - self._sent_at >= self.heartbeat_s:
             self._send_admin("0")
-        if self.journal.next_in <= self._gap_end and now - self._asked_at >= 2 * patience:
+        if self.has_gap and now - self._asked_at >= 2 * patience:
             if self.journal.next_in == self._gap_start:  # the resend has stalled
                 self._send_admin("2", (7, self._gap_start), (16, 0))
             self._asked_at, self._gap_start = now, self.journal.next_in

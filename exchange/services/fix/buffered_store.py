@@ -14,6 +14,7 @@ import logging
 import time
 from contextlib import suppress
 from pathlib import Path
+from weakref import WeakValueDictionary
 
 import sqlalchemy as sa
 from msgspec import msgpack
@@ -63,6 +64,7 @@ class BufferedStore(SessionStore):
         super().__init__(engine, fsync=fsync, timeout_s=timeout_s, commits=commits)
         self._newest = commits.buffered if commits else [0]
         self._pending: list[SessionCommit] = []
+        self._owners: WeakValueDictionary[str, StoredJournal] = WeakValueDictionary()
         self._revisions: dict[str, int] = {}
         self._applied_revisions: dict[str, int] = {}
         self._logged = self._applied = self._logged_at_switch = 0  # counts of changes
@@ -118,12 +120,19 @@ class BufferedStore(SessionStore):
 
     def open(self, comp_id: str) -> StoredJournal:
         """Take an existing session over: journals that were opened earlier cannot commit."""
-        journal = super().open(comp_id)
+        self._disown(comp_id)
+        journal = self._owners[comp_id] = super().open(comp_id)
+        journal.is_owned = True  # Only this process can open it again.
         self._revisions[comp_id] = self._applied_revisions[comp_id] = journal.revision
         return journal
 
+    def _disown(self, comp_id: str) -> None:
+        if (journal := self._owners.pop(comp_id, None)) is not None:
+            journal.is_owned = False
+
     def delete(self, comp_id: str) -> None:
         """Remove a session with its log."""
+        self._disown(comp_id)
         self.settle()
         self._newest[0] = 0
         super().delete(comp_id)

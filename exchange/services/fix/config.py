@@ -72,6 +72,10 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         database_timeout_s: commits block the process, so they get this deadline instead of the
             shared one. A miss restarts the gateway.
         fsync: sync SQLite at every commit, so that sequence numbers also survive a power cut.
+        overlap_commit: the native path sends an ordinary request to the exchange at once, and
+            stores it with its report. It has no effect with `database`.
+        order_path: "auto" (the native path where it is built), "python", or "native", with which a
+            gateway that lacks it does not start.
         keep_days: how long messages stay available for resending and in the log.
         schedule: when sessions may log on, such as "Mon-Fri 08:00-17:30 Europe/London". Sequence
             numbers start at 1 in each window. Empty means always, without resets.
@@ -139,6 +143,8 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     zone: str = "UTC"
     zones: dict[str, str] = msgspec.field(default_factory=dict)
     margin_news: bool = False
+    overlap_commit: bool = False
+    order_path: Literal["auto", "python", "native"] = "auto"
 
     def __post_init__(self) -> None:
         if self.schedule:

@@ -19,6 +19,7 @@ from exchange.protocols.fix.validation import TagTolerance
 from exchange.services.fix.application.dispatcher import FixRequestDispatcher
 from exchange.services.fix.application.execution_reports.shared_feeds import MemberFeedRegistry
 from exchange.services.fix.application.instruments.listings import ListingResolver
+from exchange.services.fix.application.native_path.shared import NativePath
 from exchange.services.fix.application.peer import FixLogin, FixPeer, newest_seq
 from exchange.services.fix.config import Config, SessionConfig
 from exchange.services.fix.schedule import FixSessionSchedule
@@ -49,7 +50,9 @@ class FixGateway:
             tolerance=self._tolerance,
         )
         self._listings = ListingResolver(ctx)
-        self._members = MemberFeedRegistry(ctx)
+        self.native = NativePath(ctx)
+        ctx.metrics.register(self.native)
+        self._members = MemberFeedRegistry(ctx, self.native.take_reports)
         self._margins = MarginFeed(ctx)
         sessions = Gauge("lockstep_fix_sessions", "FIX sessions logged on.", registry=ctx.metrics)
         sessions.set_function(lambda: len(self.acceptor.connections))
@@ -134,7 +137,7 @@ class FixGateway:
         """Create the dispatcher that handles an admitted session's application messages."""
         journal = cast("StoredJournal", session.journal)
         peer = FixPeer(self._ctx, user, session, connection, journal, listings=self._listings)
-        return FixRequestDispatcher(peer, self._members, self._margins)
+        return FixRequestDispatcher(peer, self._members, self._margins, self.native)
 
     async def prune(self) -> None:
         """Delete stored messages older than `keep_days`, for as long as the service runs."""

@@ -38,10 +38,11 @@ async def run(ctx: Context[Config]) -> None:
     store.on_problem = lambda text: soon(ctx.alarm, "store", text)
     store.on_timeout = lambda error: soon(ctx.fail, error)
 
-    async def follow_edition() -> None:
+    async def follow_edition(gateway: FixGateway) -> None:
         while await ctx.reconfigured.wait():
             ctx.reconfigured.clear()
             store.set_fsync(fsync=ctx.config.fsync)
+            gateway.native.forget_templates()
 
     with closing(store):
         if (marker := ctx.data_dir / RESTORED_FILE).exists() or BEHIND in database.marks:
@@ -60,7 +61,7 @@ async def run(ctx: Context[Config]) -> None:
         listener = ctx.listen(ctx.config.listen, usual_port=9878)
         await ctx.serve_grpc(DESCRIPTOR.services_by_name["FixService"], FixServicer(gateway))
         ctx.spawn(gateway.prune())
-        ctx.spawn(follow_edition())
+        ctx.spawn(follow_edition(gateway))
         ctx.spawn(store.maintain())
         ctx.publish("fix", ctx.address_of(listener))
         ctx.ready()

@@ -416,6 +416,8 @@ class StoredJournal:
         event_seq: the `position` of the home shard.
         unanswered: the frames of order requests that await an answer, with their arrival times.
         reset_s: when the sequences last started at 1.
+        stored_next_in: `next_in` at the last commit.
+        is_owned: it is certain, without a commit, that nobody has taken the session over.
     """
 
     def __init__(self, store: SessionStore, row: Any) -> None:
@@ -429,7 +431,9 @@ class StoredJournal:
         self.comp_id: str = row.comp_id
         self.revision: int = row.revision
         self._generation: int = row.generation
-        self._stored = (self.next_in, self.next_out)
+        self.stored_next_in: int = row.next_in
+        self._stored_next_out: int = row.next_out
+        self.is_owned = False
         self._entries: list[Entry] = []
         self._changes: dict[tuple[str, int], Any] = {}
         self._positions = self.notes("positions")
@@ -511,7 +515,9 @@ class StoredJournal:
     @property
     def has_changed(self) -> bool:
         """Whether a commit is needed. A position alone is no reason for one."""
-        return bool(self._entries or self._changes) or (self.next_in, self.next_out) != self._stored
+        if self._entries or self._changes:
+            return True
+        return self.next_in != self.stored_next_in or self.next_out != self._stored_next_out
 
     def change(self, now_ns: int) -> SessionCommit:
         """What the store must write. Raises OverflowError for a number that no column holds."""
@@ -546,6 +552,6 @@ class StoredJournal:
     def committed(self, change: SessionCommit) -> None:
         """The store has written a change."""
         self.revision = change.revision
-        self._stored = (self.next_in, self.next_out)
+        self.stored_next_in, self._stored_next_out = self.next_in, self.next_out
         self._entries = []
         self._changes.clear()

@@ -44,6 +44,7 @@ SOURCE = {
     "request": "request",
     "filter": "filter",
     "fix": "fix",
+    "fix_path": "fix_path",
     "link": "link",
     "ouch": "ouch",
     "events": "events",
@@ -184,6 +185,15 @@ def _fix_inputs() -> Iterator[bytes]:
     yield report.SerializeToString()
 
 
+def _fix_path_inputs() -> Iterator[bytes]:
+    head = "34=2|49=C|52=20270115-08:00:00.123|56=S|11=b|60=20270115-08:00:00|"
+    for text in (f"35=D|{head}38=1.5|44=-.25|", f"35=G|{head}41=a|37=7|38=10|44=9.50|58=x|"):
+        yield to_wire(text.replace("|", SOH))
+    texts = b"b\0a\0ABC\0main\0" + b"15\0-0.5\0USD\0fix:C\0"
+    numbers = struct.pack("<6Q8q2IH7B", *range(1, 25))
+    yield struct.pack("<HH", 1, 2 + len(numbers) + len(texts)) + numbers + texts
+
+
 def _step(kind: int, data: bytes = b"") -> bytes:
     return bytes([kind, len(data)]) + data
 
@@ -222,6 +232,7 @@ _SEEDS: dict[str, Callable[[], Iterator[bytes]]] = {
     "request": _messages,
     "filter": _batches,
     "fix": _fix_inputs,
+    "fix_path": _fix_path_inputs,
     "link": _link_inputs,
     "ouch": _ouch_inputs,
     "events": _event_inputs,

@@ -1,11 +1,10 @@
-// The Python bindings of the FIX codec. It knows no message type or tag beyond the frame, since the tables come from
-// Python. A result of None or False leaves the message to Python, which then decides and words the error.
+// The Python bindings of the FIX codec and of the gateway's native path. Their tables and templates come from Python.
+// A result of None, False or 0 leaves the message to Python, which then decides and words the error.
 #include "topics.hpp"
 
 #include <memory>
 
-#include "formats.hpp"
-#include "layout.hpp"
+#include "report_step.hpp"
 
 namespace lockstep::fix {
 namespace {
@@ -13,20 +12,6 @@ namespace {
 using py::none, py::Ref;
 
 constexpr const char* kLayoutName = "exchange.native.fix.layout";
-PyObject *raw_name, *tags_name, *texts_name;
-
-// False unless it is a str of Latin-1.
-bool latin1(PyObject* text, std::string_view& view) {
-  if (!PyUnicode_Check(text) || PyUnicode_KIND(text) != PyUnicode_1BYTE_KIND) return false;
-  view = {static_cast<const char*>(PyUnicode_DATA(text)), static_cast<size_t>(PyUnicode_GET_LENGTH(text))};
-  return true;
-}
-
-Ref str_of(std::string_view view) { return Ref(PyUnicode_DecodeLatin1(view.data(), std::ssize(view), nullptr)); }
-
-void require(bool holds, const char* usage) {
-  if (!holds) py::raise(PyExc_TypeError, usage);
-}
 
 Ref parse(PyObject* received, size_t at, size_t bytes_max, PyObject* message_class, PyObject* data_tags) {
   constexpr const char* kUsage = "parse(buffer, at, bytes_max, message_class, data_tags)";
@@ -38,21 +23,9 @@ Ref parse(PyObject* received, size_t at, size_t bytes_max, PyObject* message_cla
   std::vector<Field> fields;
   fields.reserve(32);
   if (!split(raw, fields)) return none();
-  Ref message(PyObject_CallNoArgs(message_class));
-  require(PyDict_Check(message.get()), kUsage);
-  Ref tags(PyTuple_New(std::ssize(fields))), texts(PyList_New(std::ssize(fields)));
-  Py_ssize_t place = 0;
-  for (const Field& field : fields) {
-    Ref tag(PyLong_FromUnsignedLong(field.tag)), text = str_of(field.value);
-    py::check(PyDict_SetItem(message, tag, text));
-    if (py::unless_raised(PySet_Contains(data_tags, tag))) return none();
-    PyTuple_SET_ITEM(tags.get(), place, tag.release());
-    PyList_SET_ITEM(texts.get(), place++, text.release());
-  }
-  py::check(PyObject_SetAttr(message, raw_name, str_of(raw)));
-  py::check(PyObject_SetAttr(message, tags_name, tags));
-  py::check(PyObject_SetAttr(message, texts_name, texts));
-  return message;
+  for (const Field& field : fields)
+    if (py::unless_raised(PySet_Contains(data_tags, py::make(field.tag)))) return none();
+  return message_of(message_class, raw, fields).release();
 }
 
 Ref passes(PyObject* texts, PyObject* rules) {
@@ -80,16 +53,7 @@ Ref passes(PyObject* texts, PyObject* rules) {
 Ref frame(PyObject* begin_string, PyObject* fields) {
   std::string_view version, content;
   if (!latin1(begin_string, version) || !latin1(fields, content)) return none();
-  std::string out;
-  out.reserve(version.size() + content.size() + 40);
-  out.append("8=").append(version).append(
-      "\x01"
-      "9=");
-  add_number(out, content.size());
-  (out += kSoh) += content;
-  char trailer[kTrailerBytes];
-  write_trailer(checksum(out), trailer);
-  return str_of(out.append(trailer, kTrailerBytes));
+  return str_of(framed(version, content));
 }
 
 // A FIX layout, together with the slots in which a Python record has the message's fields.
@@ -173,21 +137,37 @@ Ref write(PyObject*, py::Arguments given) {
   return str_of(out);
 }
 
+Ref take_request(PyObject* path, PyObject* received, size_t at) {
+  std::string_view buffer;
+  Request request;
+  bool is_request = latin1(received, buffer) && at <= buffer.size() && request.read(buffer.substr(at));
+  return py::make(is_request && RequestStep(path, request).run(/*sends=*/false) ? request.raw.size() : 0);
+}
+
+Ref send_request(PyObject* path, std::string_view received) {
+  Request request;
+  bool is_one_request = request.read(received) && request.raw.size() == received.size();
+  return py::make(is_one_request && RequestStep(path, request).run(/*sends=*/true));
+}
+
+Ref take_reports(PyObject* shared, PyObject* feed, std::string_view records) {
+  std::vector<Report> reports;
+  return py::make(read_reports(records, reports) && ReportStep(shared, feed).run(reports));
+}
+
 PyMethodDef functions[] = {
     py::def<parse>("parse", "The faultless message without data fields that starts at a position, or None."),
     py::def<passes>("passes", "Whether values certainly follow their rules."),
     py::def<frame>("frame", "Content with BeginString, BodyLength and CheckSum; None beyond Latin-1."),
     py::def<compile>("compile", "A layout for `write`."),
     py::def<write>("write", "The fields of a serialized protobuf message or of a record, or None."),
+    py::def<take_request>("take_request", "Enter the ordinary request at a position, and return its size; or 0."),
+    py::def<send_request>("send_request", "Enter and send bytes that are one ordinary request, or return False."),
+    py::def<take_reports>("take_reports", "Send a tail's frame of reports if all are ordinary, or return False."),
     {},
 };
 
 }  // namespace
 }  // namespace lockstep::fix
 
-void lockstep::bind_fix(PyObject* module) {
-  fix::raw_name = py::checked(PyUnicode_InternFromString("raw"));
-  fix::tags_name = py::checked(PyUnicode_InternFromString("tags"));
-  fix::texts_name = py::checked(PyUnicode_InternFromString("texts"));
-  py::add_functions(module, fix::functions);
-}
+void lockstep::bind_fix(PyObject* module) { py::add_functions(module, fix::functions); }

@@ -125,11 +125,15 @@ class FixPeer:
         route = reverse_route(request, FULL_ROUTE) if self.config.routing_ids else ""
         self.write(msg_type, route + fields(*pairs))
 
+    def converted(self, msg_type: str, body: str) -> str:
+        """Encoded fields as `write` sends them."""
+        if not self.is_fix42:
+            return body
+        is_copy, echoed = self.login.drop_copy, self.config.echo_tags
+        return fix42.convert(msg_type, body, is_copy=is_copy, echoed=echoed)
+
     def _write_fix42(self, msg_type: str, body: str, *, resend: bool = True) -> None:
-        converted = fix42.convert(
-            msg_type, body, is_copy=self.login.drop_copy, echoed=self.config.echo_tags
-        )
-        self.session.send(msg_type, converted, resend=resend)
+        self.session.send(msg_type, self.converted(msg_type, body), resend=resend)
 
     def parties(self, tags: str, source: str, *, names_session: bool) -> PartyFields:
         """An order's party fields, as this session's FIX version and settings report them."""

@@ -13,6 +13,7 @@ from exchange.services.fix.application import dispatcher
 from exchange.services.fix.application.execution_reports import shared_feeds
 from exchange.services.fix.application.execution_reports.shared_feeds import SharedReportFeed
 from exchange.services.fix.application.execution_reports.tracker import ExecutionTracker
+from exchange.services.fix.application.native_path import shared
 from exchange.services.fix.application.orders import order_entry
 from exchange.services.fix.gateway import FixGateway
 from tests.exchange.services.fix.test_gateway import ORDER, trader, v  # noqa: F401 - a fixture
@@ -31,6 +32,12 @@ def calls(monkeypatch):
         return seen
 
     return spy
+
+
+@pytest.fixture
+def python_path(monkeypatch):
+    """For tests that watch the Python path's own steps. Name it before `v`."""
+    monkeypatch.setattr(shared, "NATIVE", None)
 
 
 async def traders(v, *names):
@@ -52,7 +59,7 @@ async def test_nothing_leaves_for_a_session_whose_commit_fails_and_the_others_go
     assert [order.cl_ord_id for order in orders] == ["first", "first", "kept"]
 
 
-async def test_a_report_is_read_once_and_given_only_to_its_session(v, calls):
+async def test_a_report_is_read_once_and_given_only_to_its_session(python_path, v, calls):
     first, *others = await traders(v, "A", "B", "C")
     streams = 0 if v.node.core.native else 1  # a gateway link has a tail instead
     await eventually(lambda: v.node.core.feeds.executions.subscriber_count == streams)
@@ -66,7 +73,7 @@ async def test_a_report_is_read_once_and_given_only_to_its_session(v, calls):
         await fix.expect_nothing_more()
 
 
-async def test_ordinary_requests_become_records_without_queueing(v, calls):
+async def test_ordinary_requests_become_records_without_queueing(python_path, v, calls):
     (fix,) = await traders(v, "A")
     handled, sent = (calls(order_entry.FixOrderEntry, name) for name in ("handle", "_queue"))
     await fix.ask(ORDER + "a", "150=0")

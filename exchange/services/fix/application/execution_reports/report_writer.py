@@ -154,31 +154,31 @@ class ExecutionReportWriter:
         self._log_index = 0
         self._transact_time = ""
         self._units_by_symbol: dict[str, _SymbolAndUnits] = {}
-        self._terms = peer.journal.notes("terms")  # by OrderID
-        self._adjustments = peer.journal.notes("adjustments")  # by OrderID
+        self.terms = peer.journal.notes("terms")  # by OrderID
+        self.adjustments = peer.journal.notes("adjustments")  # by OrderID
         # The ExecID of the newest correction of each side of a trade.
         self._corrections = peer.journal.notes("corrections")
 
     def forget(self, *, with_terms: bool = True) -> None:
         """Drop the stored adjustments, corrections and terms, because the log has gone back."""
-        topics = [self._adjustments, self._corrections]
+        topics = [self.adjustments, self._corrections]
         if with_terms:
-            topics.append(self._terms)
+            topics.append(self.terms)
         for notes in topics:
             for key in list(notes):
                 notes.put(key, None)
 
     def adjustment(self, order_id: int) -> OrderAdjustment:
         """How an order's figures differ between FIX and the API."""
-        return OrderAdjustment(*self._adjustments.get(order_id, ()))
+        return OrderAdjustment(*self.adjustments.get(order_id, ()))
 
     def has_terms(self, order_id: int) -> bool:
         """Whether an open order of this session has terms beyond price, quantity and flags."""
-        return order_id in self._terms
+        return order_id in self.terms
 
     def note_terms(self, report: AnyReport) -> None:
         """Remember an order's terms, which the API reports only when they change."""
-        self._terms.put(fix_order_id(report), report.terms.SerializeToString())
+        self.terms.put(fix_order_id(report), report.terms.SerializeToString())
 
     def observe(self, report: AnyReport) -> None:
         """Update the adjustment of any of the member's orders, even one not reported here."""
@@ -197,11 +197,11 @@ class ExecutionReportWriter:
                 notional=str(int(old.notional) + undone_notional),
                 order_qty=declined_qty,
             )
-            self._adjustments.put(fix_order_id(report), new)
+            self.adjustments.put(fix_order_id(report), new)
         elif report.cancel_reason == api.CANCEL_REASON_REPLACED_TO_CUM_QTY:
             old = self.adjustment(fix_order_id(report))
             declined_qty = report.order_qty - report.cum_qty + old.cum_qty
-            self._adjustments.put(fix_order_id(report), old._replace(order_qty=declined_qty))
+            self.adjustments.put(fix_order_id(report), old._replace(order_qty=declined_qty))
 
     def report(self, report: AnyReport) -> None:
         """Send the ExecutionReport of an event."""
@@ -211,26 +211,30 @@ class ExecutionReportWriter:
                 self._send(report, native_body)
                 return
         exec_type = EXEC_TYPES[report.exec_type]
-        if exec_type == "0":  # new
-            self._send(report, f"17={report.exec_id}\x01150=0\x01{self._order_fields(report)}")
-            return
-        if exec_type == "F":  # trade
-            order_fields = self._order_fields(report)
-            fill_fields = self._fill_fields(report)
-            self._send(report, f"17={fill_id(report)}\x01150=F\x01{order_fields}{fill_fields}")
-        elif exec_type == "4" and (cause := _CANCEL_CAUSES.get(report.cancel_reason)) is not None:
-            orig_cl_ord_id = report.orig_cl_ord_id
-            if orig_cl_ord_id:
-                cause += f"41={orig_cl_ord_id}\x01"
-            order_fields = self._order_fields(report)
-            self._send(report, f"17={report.exec_id}\x01150=4\x01{cause}{order_fields}")
-        elif exec_type in "GH":  # trade correction or bust
+        if exec_type in "GH":  # trade correction or bust
             self._report_trade_amendment(report, exec_type)
         else:
             self.observe(report)
-            self._send(report, self._change_fields(report, exec_type) + self._order_fields(report))
-        if not report.leaves_qty and fix_order_id(report) in self._terms:
-            self._terms.put(fix_order_id(report), None)
+            self._send(report, self._event_fields(report, exec_type))
+        if not report.leaves_qty and fix_order_id(report) in self.terms:
+            self.terms.put(fix_order_id(report), None)
+
+    def body_of(self, report: PlainReport) -> str:
+        """The fields that `report` would send for an ordinary event, in the session's version."""
+        body = self._event_fields(report, EXEC_TYPES[report.exec_type])
+        return self._peer.converted("8", self._completed(report, body))
+
+    def _event_fields(self, report: AnyReport, exec_type: str) -> str:
+        order_fields = self._order_fields(report)
+        if exec_type == "0":  # new
+            return f"17={report.exec_id}\x01150=0\x01{order_fields}"
+        if exec_type == "F":  # trade
+            return f"17={fill_id(report)}\x01150=F\x01{order_fields}{self._fill_fields(report)}"
+        if exec_type == "4" and (cause := _CANCEL_CAUSES.get(report.cancel_reason)) is not None:
+            if report.orig_cl_ord_id:
+                cause += f"41={report.orig_cl_ord_id}\x01"
+            return f"17={report.exec_id}\x01150=4\x01{cause}{order_fields}"
+        return self._change_fields(report, exec_type) + order_fields
 
     def status(
         self,
@@ -247,7 +251,10 @@ class ExecutionReportWriter:
         self._send(order, head + self._order_fields(order, order.terms, units=units))
 
     def _send(self, order: OrderState, body: str) -> None:
-        """Add the echoed tags, the cause of a forced order and the fill details, and send."""
+        self._write("8", self._completed(order, body))
+
+    def _completed(self, order: OrderState, body: str) -> str:
+        """Add the echoed tags, the cause of a forced order and the fill details."""
         if order.tags:
             body = self._with_echoed_fields(order, body)
         if order.source in FORCED_SOURCES:
@@ -259,7 +266,7 @@ class ExecutionReportWriter:
             if instrument:
                 trade_date = self._peer.listings.date(instrument, order.transact_time.seconds)
                 body += fields((75, trade_date), (15, instrument.currency), (30, instrument.mic))
-        self._write("8", body)
+        return body
 
     def _with_echoed_fields(self, order: OrderState, body: str) -> str:
         """Add the echoed tags, and address the report and name its instrument as the order did."""
@@ -298,7 +305,7 @@ class ExecutionReportWriter:
         order_id = report.order_id
         peer = self._peer
         write = _native_writer(report.exec_type, report.flags, peer.is_fix44)
-        if write is None or order_id in self._terms or order_id in self._adjustments:
+        if write is None or order_id in self.terms or order_id in self.adjustments:
             return None
         instrument = peer.ctx.instrument_at(report.symbol, report.exec_id)
         if instrument is None:
@@ -430,7 +437,7 @@ class ExecutionReportWriter:
         cum_qty = order.cum_qty
         avg_px = order.avg_px
         ord_status = ORD_STATUS[order.ord_status]
-        if order_id in self._adjustments:
+        if order_id in self.adjustments:
             order_qty, cum_qty, avg_px, ord_status = self._adjusted(order)
         flags = order.flags
         short_sale_side = code_of(SHORT_SALES, flags) if flags else ""
@@ -452,8 +459,8 @@ class ExecutionReportWriter:
             f"60={self._transact_time}\x01"
             f"{self._party_fields(order)}"
         )
-        if terms is None and order_id in self._terms:
-            terms = api.OrderTerms.FromString(self._terms[order_id])
+        if terms is None and order_id in self.terms:
+            terms = api.OrderTerms.FromString(self.terms[order_id])
         is_good_till_date = time_in_force == "6"
         if terms is not None or flags or is_good_till_date:
             return text + _instruction_fields(order, terms or _NO_TERMS, price_scale, qty_decimals)

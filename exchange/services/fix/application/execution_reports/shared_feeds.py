@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
+from collections.abc import Callable
 from contextlib import aclosing
 from typing import Any, NamedTuple, Protocol, TypeVar
 from weakref import WeakValueDictionary
@@ -32,11 +33,13 @@ RETRY_S = 0.5
 BACKLOG_MAX = 4096
 """Reports that wait for one session. A single page may exceed it."""
 
-_FOR_OWNER_ONLY = frozenset({api.EXEC_TYPE_NEW, api.EXEC_TYPE_TRADE})
+FOR_OWNER_ONLY = frozenset({api.EXEC_TYPE_NEW, api.EXEC_TYPE_TRADE})
 """These concern no order-entry session but the one that entered the order."""
 _TRADE_AMENDMENTS = frozenset({api.EXEC_TYPE_TRADE_CANCEL, api.EXEC_TYPE_TRADE_CORRECT})
 
 Key = TypeVar("Key", int, str)
+TakeReports = Callable[["SharedReportFeed", bytes], bool]
+"""The native path: sends a feed's frame of fixed records, or returns False and changes nothing."""
 
 
 class ReportReader(Protocol):
@@ -80,8 +83,15 @@ class MemberFeeds:
         account: the account that the logins are limited to, if any.
     """
 
-    def __init__(self, ctx: Context[Any], copied: str, account: str = "") -> None:
+    def __init__(
+        self,
+        ctx: Context[Any],
+        copied: str,
+        account: str = "",
+        take_reports: TakeReports | None = None,
+    ) -> None:
         self.ctx = ctx
+        self.take_reports = take_reports
         self.copied = copied
         self.account = account
         self.owners: ReportReaderIndex[int] = ReportReaderIndex()
@@ -112,14 +122,17 @@ class _Audience(NamedTuple):
 class MemberFeedRegistry:
     """The FIX gateway's registry of shared report feeds, for the members that have a session."""
 
-    def __init__(self, ctx: Context[Any]) -> None:
+    def __init__(self, ctx: Context[Any], take_reports: TakeReports | None = None) -> None:
         self._ctx = ctx
+        self._take_reports = take_reports
         self._members: WeakValueDictionary[_Audience, MemberFeeds] = WeakValueDictionary()
 
     def of(self, login: FixLogin) -> MemberFeeds:
         """The feeds that a login shares with all others that may see the same reports."""
         audience = _Audience(login.principal.member, login.principal.account, login.copied_member)
-        new_feeds = MemberFeeds(self._ctx, audience.copied_member, audience.account)
+        new_feeds = MemberFeeds(
+            self._ctx, audience.copied_member, audience.account, self._take_reports
+        )
         return self._members.setdefault(audience, new_feeds)
 
 
@@ -252,7 +265,13 @@ class SharedReportFeed:
         pages = (
             client.execution_pages(start_seq, member=member, shared=True, source_prefix=prefix)
             if self._member.account
-            else report_pages(client, start_seq, member=member, source_prefix=prefix)
+            else report_pages(
+                client,
+                start_seq,
+                member=member,
+                source_prefix=prefix,
+                take_records=self._take_records,
+            )
         )
         async with aclosing(pages):
             async for page in pages:
@@ -269,6 +288,16 @@ class SharedReportFeed:
                     self._hand_over(stretch, routed)
                 self.started.set()
 
+    def _take_records(self, epoch: int, seq: int, records: bytes) -> bool:
+        """Offer the next frame to the native path. Returns False if `_read` must take it."""
+        take_reports, forks = self._member.take_reports, self.shard.forks
+        if take_reports is None or self._drop_copies or epoch != self.epoch or seq < self.seq:
+            return False
+        if (forks and forks[-1].first_seq > self.seq) or not take_reports(self, records):
+            return False
+        self.seq = seq
+        return True
+
     def _route(self, rows: list[ReportRow]) -> dict[ReportReader, list[ReportRow]]:
         """Sort reports by the sessions that they may concern. Drop copies get all of them."""
         owners = self._member.owners
@@ -279,7 +308,7 @@ class SharedReportFeed:
                 readers = askers.get(row.cl_ord_id, [])
             elif row.source in FORCED_SOURCES:
                 readers = list(self._subscriptions)
-            elif (exec_type := row.exec_type) in _FOR_OWNER_ONLY and not row.poss_dup:
+            elif (exec_type := row.exec_type) in FOR_OWNER_ONLY and not row.poss_dup:
                 readers = owners.get(row.session_id, [])
             elif (
                 exec_type in _TRADE_AMENDMENTS

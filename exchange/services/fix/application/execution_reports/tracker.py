@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import aclosing, suppress
+from typing import Protocol
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
@@ -75,6 +76,12 @@ _REJECTED = frozenset({api.EXEC_TYPE_REJECTED, api.EXEC_TYPE_CANCEL_REJECTED})
 _DUPLICATE = api.REJECT_REASON_DUPLICATE_CL_ORD_ID
 
 
+class ReportCounts(Protocol):
+    """The gateway's count of the reports that took the Python path."""
+
+    python_reports: int
+
+
 class ExecutionTracker:
     """Matches the execution stream to one FIX session's requests and orders, and sends the reports.
 
@@ -86,11 +93,13 @@ class ExecutionTracker:
         order_sessions: the event at which each of the session's order sessions was opened, by id.
         live: the session's open orders, by client order id.
         queued: for each shard, a function that gives the client order ids not yet sent to it.
+        native: the session's NativeSession, if it has one.
+        counts: gets the number of reports that are sent from here.
     """
 
     def __init__(self, peer: FixPeer, member: MemberFeeds) -> None:
         self.peer = peer
-        self._member = member
+        self.member = member
         self._subscriptions: dict[Shard, FeedSubscription] = {}
         self.reporter = ExecutionReportWriter(peer)
         self.naming = OrderIdScheme(peer)
@@ -104,6 +113,8 @@ class ExecutionTracker:
         self.order_sessions = peer.journal.notes("order_sessions")
         self.live: dict[str, LiveOrder] = {}
         self.queued: dict[Shard, Callable[[], set[str]]] = {}
+        self.native: object = None
+        self.counts: ReportCounts | None = None
         self._quotes: dict[str, QuoteRequest] = {}
         self._synced_epochs: dict[Shard, int] = {}
         # The `fork_seq` of each announced fork, by its `first_seq` plus the shard's `id_base`.
@@ -117,14 +128,14 @@ class ExecutionTracker:
         """Register a new order session, so that its orders are reported to this FIX session."""
         self.order_sessions.put(logon.session_id, max(logon.seq, 1))
         self._indexed_session_ids.add(logon.session_id)
-        self._member.owners.add(logon.session_id, self)
+        self.member.owners.add(logon.session_id, self)
 
     def close(self) -> None:
         """Leave the member's indexes, after all tasks have ended."""
         self.expect_nothing()
         while self._indexed_session_ids:
             session_id = self._indexed_session_ids.pop()
-            self._member.owners.remove(session_id, self)
+            self.member.owners.remove(session_id, self)
 
     async def catch_up(self, shards: Sequence[Shard]) -> list[Shard]:
         """Report up to the present. Returns the shards that are left out because they are down."""
@@ -139,7 +150,7 @@ class ExecutionTracker:
         """Report a shard's events until cancelled, from the shared feed once caught up with it."""
         source_prefix = self.naming.source_prefix
         while True:
-            subscription = self._member.join(shard, self, source_prefix)
+            subscription = self.member.join(shard, self, source_prefix)
             self._subscriptions[shard] = subscription
             try:
                 await subscription.feed.started.wait()
@@ -173,7 +184,7 @@ class ExecutionTracker:
         peer = self.peer
         journal = peer.journal
         client = peer.shared(shard)
-        copied_member = self._member.copied
+        copied_member = self.member.copied
         while True:
             start_seq = journal.position(shard.number) + 1
             try:
@@ -216,7 +227,7 @@ class ExecutionTracker:
             up_to = None  # The log may have gone back, so that event may no longer exist.
 
     async def _skip_restored(self, shard: Shard) -> None:
-        newest = await newest_seq(self.peer.shared(shard), self._member.copied)
+        newest = await newest_seq(self.peer.shared(shard), self.member.copied)
         if shard.number in self._restored_shards:  # Otherwise another `read` has announced it.
             self._announce_gap(shard, restored_to=newest)
 
@@ -499,7 +510,7 @@ class ExecutionTracker:
     def wait_for(self, key: str, request: FixMessage) -> None:
         """Expect the answer to a command on the stream."""
         self.waiting[key] = request
-        self._member.askers.add(key, self)
+        self.member.askers.add(key, self)
 
     def expect(self, request: FixMessage, quotes: QuoteRequest | None) -> None:
         """Expect the answer to a request, or to each side of its quotes."""
@@ -528,7 +539,7 @@ class ExecutionTracker:
         """Stop waiting for a request. It stays stored as unanswered."""
         cl_ord_ids = [cl_ord_id for cl_ord_id, waiter in self.waiting.items() if waiter is request]
         for cl_ord_id in cl_ord_ids:
-            self._member.askers.remove(cl_ord_id, self)
+            self.member.askers.remove(cl_ord_id, self)
             for table in (self.waiting, self._quotes, self.targets):
                 table.pop(cl_ord_id, None)
 
@@ -542,7 +553,7 @@ class ExecutionTracker:
     def expect_nothing(self) -> None:
         """Stop waiting for all requests. They stay stored as unanswered."""
         for cl_ord_id in self.waiting:
-            self._member.askers.remove(cl_ord_id, self)
+            self.member.askers.remove(cl_ord_id, self)
         self.waiting.clear()
         self._quotes.clear()
         self.targets.clear()
@@ -555,7 +566,7 @@ class ExecutionTracker:
         request = self.waiting.pop(key, None)
         if request is None:
             return None
-        self._member.askers.remove(key, self)
+        self.member.askers.remove(key, self)
         if self.targets:
             shards = self.targets.pop(key, ())
             if len(shards) > 1:
@@ -606,6 +617,8 @@ class ExecutionTracker:
                 return  # These terms were sent as part of the acknowledgement.
             self.reporter.note_terms(report)
         self.reporter.report(report)
+        if self.counts is not None:
+            self.counts.python_reports += 1
 
     def _reports_forced(self, report: AnyReport) -> bool:
         """Whether this is a liquidation or deleveraging order, and the session gets those."""

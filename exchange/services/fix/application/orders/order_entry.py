@@ -2,7 +2,8 @@
 
 A request is stored before it is sent and stays stored until it is answered. After any break the
 execution stream is first read up to the present. What is then still unanswered never reached the
-market: it is sent again, or rejected if it has become stale.
+market: it is sent again, or rejected if it has become stale. The native path may send a request
+before it is stored; `native_path/lost_requests.py` gets that back after a crash.
 
 The MsgTypes are NewOrderSingle (D), OrderCancelRequest (F), OrderCancelReplaceRequest (G),
 OrderMassCancelRequest (q), MassQuote (i) and QuoteCancel (Z). A request has its own id in
@@ -12,6 +13,7 @@ ClOrdID (11). A cancel or replace names its order in OrigClOrdID (41) or OrderID
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import cast
 
@@ -63,6 +65,8 @@ class FixOrderEntry(FixRequestHandler):
     Attributes:
         executions: matches the execution stream to the requests, and sends the reports.
         naming: the session's scheme of client order ids.
+        answer_waiters: how many tasks wait for `executions.answered`.
+        senders: send the commands, by shard.
     """
 
     permissions = dict.fromkeys("DFGqiZ", Permission.ORDER_SESSION)
@@ -71,36 +75,40 @@ class FixOrderEntry(FixRequestHandler):
         super().__init__(peer)
         self.executions = ExecutionTracker(peer, member)
         self.naming = self.executions.naming
+        self.answer_waiters = 0
         self._waiting = self.executions.waiting
         self._unanswered = peer.journal.unanswered
         self._recovered = [parse(raw) for raw in self._unanswered]
         # The ClOrdID of the newest replace that changes more than quantity and price.
         self._terms_replace_id = ""
-        self._senders = {
+        self.senders = {
             shard: ShardOrderSender(peer, shard, self.executions, self.refuse, self._queue)
             for shard in peer.ctx.shards
         }
 
-    async def start(self) -> list[FixMessage]:
-        """Start reporting. Returns the requests of earlier connections that are still to do."""
+    async def start(self, resent: Sequence[FixMessage] = ()) -> list[FixMessage]:
+        """Start reporting. Returns the requests of earlier connections that are still to do.
+
+        `resent` are further such requests, which the store had lost.
+        """
         peer = self.peer
         executions = self.executions
-        recovered = self._recovered
+        recovered = [*self._recovered, *resent]
         self._recovered = []
         await self.naming.choose(has_pending=bool(recovered))
         self._expect_answers(recovered)
         # All shards are followed before any is caught up, because the report of an order that has
         # moved to one shard waits until the others have been read.
-        for shard in self._senders:
+        for shard in self.senders:
             peer.spawn(executions.follow(shard))
         newest_seqs = peer.login.event_seqs
         shards_behind = [
             shard
-            for shard in self._senders
+            for shard in self.senders
             if peer.journal.position(shard.number) != newest_seqs[shard.number]
         ]
         unread_shards = set(await executions.catch_up(shards_behind))
-        unread_shards.update(shard for shard in self._senders if shard.is_down)
+        unread_shards.update(shard for shard in self.senders if shard.is_down)
         # A request may have reached a shard that could not be read, so it is not sent again yet.
         frames_in_doubt = {
             self._waiting[cl_ord_id].raw
@@ -112,7 +120,7 @@ class FixOrderEntry(FixRequestHandler):
         if in_doubt:
             self._expect_answers(in_doubt)
             peer.spawn(self._resume(in_doubt, unread_shards))
-        for sender in self._senders.values():
+        for sender in self.senders.values():
             peer.spawn(sender.run())
         return [
             message
@@ -125,36 +133,48 @@ class FixOrderEntry(FixRequestHandler):
 
         Returns False if that might need waiting. The request must then go through `handle`.
         """
-        ctx = self.peer.ctx
-        cl_ord_id = message[11]
         waiting = self._waiting
-        if cl_ord_id in waiting or len(waiting) >= _in_flight_max(message):
+        if message[11] in waiting or len(waiting) >= _in_flight_max(message):
             return False
+        return self._enter_now(message)
+
+    def _enter_now(self, message: FixMessage) -> bool:
+        translated = self.translate_now(message)
+        if translated is None:
+            return False
+        command, symbol = translated
+        self.executions.wait_for(message[11], message)
+        self._queue((message, command), symbol)
+        return True
+
+    def translate_now(self, message: FixMessage) -> tuple[AnyCommand, str] | None:
+        """The command of an order, cancel or replace, and its routing symbol. Raises RefusalError.
+
+        Returns None if that might need waiting.
+        """
+        ctx = self.peer.ctx
         if message[35] != "D":
-            return self._enter_change(message)
+            return self._translate_change_now(message)
         if PLAIN_ORDER.issuperset(message.tags):
             instrument = ctx.directory.instrument_by_symbol(message.get(55, ""))
         else:
             self.peer.policy.check(message)
             instrument = self._resolve_instrument_now(message, must_be_sure=True)
         if instrument is None:
-            return False
+            return None
         if self.naming.has_changed and _is_marked_resent(message):
-            return False
+            return None
         command = trading_sessions.new_order(self.peer, message, instrument)
         self.naming.complete(command, message)
-        symbol = self._checked_symbol(command) if ctx.is_sharded else ""
-        self.executions.wait_for(cl_ord_id, message)
-        self._queue((message, command), symbol)
-        return True
+        return command, self._checked_symbol(command) if ctx.is_sharded else ""
 
-    def _enter_change(self, message: FixMessage) -> bool:
-        """Queue a cancel or ordinary replace if it agrees with a cached order, or return False."""
+    def _translate_change_now(self, message: FixMessage) -> tuple[AnyCommand, str] | None:
+        """Translate a cancel or ordinary replace if it agrees with a cached order."""
         orig_cl_ord_id = message.get(41, "")
         is_sharded = self.peer.ctx.is_sharded
         order = self.executions.live.get(orig_cl_ord_id)
         if order is None or orig_cl_ord_id in self._waiting:
-            return False
+            return None
         # On a sharded venue, a request without a symbol may mean an order on another shard.
         default_symbol = "" if is_sharded else order.symbol
         if (
@@ -162,23 +182,20 @@ class FixOrderEntry(FixRequestHandler):
             or not BLOCK_TAGS.isdisjoint(message.tags)
             or stated_order_id(message) not in {0, order.first_order_id, order.order_id}
         ):
-            return False
+            return None
         command: AnyCommand | None
         if message[35] == "F":
             command = commands.cancel(message)
         elif self._terms_replace_id in self._waiting:
             # That replace may name this order by another id, and so make the cache out of date.
-            return False
+            return None
         else:
             self.peer.policy.check(message)
             command = self._plain_replace(message, order)
             if command is None:
-                return False
+                return None
         self.naming.complete(command, message)
-        symbol = self.naming.symbol({55: order.symbol}) if is_sharded else ""
-        self.executions.wait_for(message[11], message)
-        self._queue((message, command), symbol)
-        return True
+        return command, self.naming.symbol({55: order.symbol}) if is_sharded else ""
 
     async def handle(self, message: FixMessage) -> None:
         """Translate a request and queue it for the exchange, waiting for whatever that needs."""
@@ -318,7 +335,7 @@ class FixOrderEntry(FixRequestHandler):
         while message.get(41) in self._waiting:
             await self._next_answer()
         with suppress(RefusalError):  # `_translate` refuses it, with the order's status by then.
-            if self._enter_change(message):
+            if self._enter_now(message):
                 return True
         await self.settle()
         return False
@@ -519,13 +536,13 @@ class FixOrderEntry(FixRequestHandler):
         """Hand a command to the senders of its shards. Returns how many wait in the last one."""
         ctx = self.peer.ctx
         if not ctx.is_sharded:
-            return self._senders[ctx.home].put(entry)
+            return self.senders[ctx.home].put(entry)
         _, command = entry
         shards = [ctx.shard_of(symbol)] if symbol else ctx.shards
         self.executions.targets[command.cl_ord_id] = shards
         queued_count = 0
         for shard in shards:
-            queued_count = self._senders[shard].put(entry)
+            queued_count = self.senders[shard].put(entry)
         return queued_count
 
     def _answerable_count(self) -> int:
@@ -546,12 +563,13 @@ class FixOrderEntry(FixRequestHandler):
     async def _next_answer(self) -> None:
         """Wait until a request may have been answered. The caller checks its condition again."""
         self.executions.answered.clear()
-        if not self.peer.ctx.is_sharded:
-            await self.executions.answered.wait()
-            return
-        with suppress(TimeoutError):  # A shard may go down meanwhile.
-            async with asyncio.timeout(RETRY_S):
-                await self.executions.answered.wait()
+        self.answer_waiters += 1
+        try:
+            with suppress(TimeoutError):  # A shard may go down meanwhile.
+                async with asyncio.timeout(RETRY_S if self.peer.ctx.is_sharded else None):
+                    await self.executions.answered.wait()
+        finally:
+            self.answer_waiters -= 1
 
     async def _can_convert(self, symbol: str) -> bool:
         """Whether the shard's rules let a replace change type, time in force or expiry."""

@@ -63,16 +63,16 @@ class ParentOrderHandler(FixRequestHandler):
     def __init__(self, peer: FixPeer, naming: OrderIdScheme) -> None:
         super().__init__(peer)
         self._naming = naming
-        self._notes = peer.journal.notes("parents")
-        self._by_name = {name: key for key, note in self._notes.items() for name in note["names"]}
+        self.notes = peer.journal.notes("parents")
+        self._by_name = {name: key for key, note in self.notes.items() for name in note["names"]}
         self._turn = asyncio.Lock()
         self._today = ""
-        self._follower = peer.spawn(self._follow()) if self._notes else None
+        self._follower = peer.spawn(self._follow()) if self.notes else None
 
     def takes(self, message: FixMessage) -> bool:
         """New orders with a strategy, and whatever names a parent of this session."""
         is_new = message[35] == "D" and (847 in message or _is_routed(message))  # noqa: PLR2004 - a tag
-        return is_new or bool(self._notes and self._find(message))
+        return is_new or bool(self.notes and self._find(message))
 
     async def handle(self, message: FixMessage) -> None:
         """Submit, amend, pause or cancel a parent order, or report its status."""
@@ -103,10 +103,10 @@ class ParentOrderHandler(FixRequestHandler):
     def _find(self, message: FixMessage) -> int:
         if (today := message[52][:8]) != self._today:
             self._today = today
-            for key, note in list(self._notes.items()):
+            for key, note in list(self.notes.items()):
                 if note["date"] < today and self._last(key).state in _ENDS:
-                    self._notes.put(key, None)
-            self._by_name = {name: key for name, key in self._by_name.items() if key in self._notes}
+                    self.notes.put(key, None)
+            self._by_name = {name: key for name, key in self._by_name.items() if key in self.notes}
         return self._by_name.get(
             message.get(41 if message[35] in "FG" else 11) or message.get(37, ""), 0
         )
@@ -138,8 +138,8 @@ class ParentOrderHandler(FixRequestHandler):
         config = self.peer.config
         tags = (*config.echo_tags, *(tag for _, tag in FULL_ROUTE if config.routing_ids))
         kept = {tag: message[tag] for tag in tags if tag in message}
-        key, names = max(self._notes, default=0) + 1, [parent.parent_id, message[11]]
-        self._notes.put(
+        key, names = max(self.notes, default=0) + 1, [parent.parent_id, message[11]]
+        self.notes.put(
             key, {"names": names, "date": date, "side": message[54], "terms": terms, "kept": kept}
         )
         self._by_name |= dict.fromkeys(names, key)
@@ -164,7 +164,7 @@ class ParentOrderHandler(FixRequestHandler):
         raise RefusalError("this ClOrdID (11) was already used", REJECT_REASON_DUPLICATE_CL_ORD_ID)
 
     async def _change(self, key: int, message: FixMessage) -> None:
-        note, last = self._notes[key], self._last(key)
+        note, last = self.notes[key], self._last(key)
         symbol = message.get(55, last.symbol)
         if block := self.peer.block(message):
             symbol = (await self.peer.resolve(block)).symbol
@@ -178,9 +178,9 @@ class ParentOrderHandler(FixRequestHandler):
         else:
             parent, exec_type = await self._replace(last.parent_id, note["terms"], message), "5"
         self._report_fills(key, parent)
-        self._notes[key]["names"].append(message[11])
+        self.notes[key]["names"].append(message[11])
         self._by_name[message[11]] = key
-        self._send(key, exec_type, parent, (41, self._notes[key]["names"][-2]))
+        self._send(key, exec_type, parent, (41, self.notes[key]["names"][-2]))
 
     async def _replace(self, parent_id: str, first: dict[str, str], message: FixMessage) -> Any:
         self._check(message)
@@ -217,7 +217,7 @@ class ParentOrderHandler(FixRequestHandler):
 
     async def _follow(self) -> None:
         await self.peer.connection.logged_on.wait()
-        while any(self._last(key).state not in _ENDS for key in self._notes):
+        while any(self._last(key).state not in _ENDS for key in self.notes):
             await asyncio.sleep(POLL_S)
             try:
                 listed = await self._call("ListParents", pb.ListParentsRequest(live_only=True))
@@ -225,11 +225,11 @@ class ParentOrderHandler(FixRequestHandler):
                     parent.parent_id: _with(parent, working_qty="", note="")
                     for parent in listed.parents
                 }
-                for key in list(self._notes):
+                for key in list(self.notes):
                     async with self._turn:
                         last = (
                             _with(self._last(key), working_qty="", note="")
-                            if key in self._notes
+                            if key in self.notes
                             else None
                         )
                         if last and last.state not in _ENDS and live.get(last.parent_id) != last:
@@ -271,14 +271,14 @@ class ParentOrderHandler(FixRequestHandler):
             )
 
     def _last(self, key: int) -> pb.ParentOrder:
-        return pb.ParentOrder.FromString(self._notes[key]["last"])
+        return pb.ParentOrder.FromString(self.notes[key]["last"])
 
     def _remember(self, key: int, parent: pb.ParentOrder) -> None:
-        self._notes.put(key, self._notes[key] | {"last": parent.SerializeToString()})
+        self.notes.put(key, self.notes[key] | {"last": parent.SerializeToString()})
 
     def _send(self, key: int, exec_type: str, parent: pb.ParentOrder, *extra: Field) -> None:
         self._remember(key, parent)
-        note, left = self._notes[key], Decimal(parent.qty) - Decimal(parent.filled_qty)
+        note, left = self.notes[key], Decimal(parent.qty) - Decimal(parent.filled_qty)
         kept = note.get("kept", {})
         extra += tuple((tag, kept.get(tag)) for tag in self.peer.config.echo_tags)
         self.peer.reply(

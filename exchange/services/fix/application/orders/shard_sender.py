@@ -51,16 +51,16 @@ class ShardOrderSender:
         self._waiting = executions.waiting
         self._age_max_s = peer.config.order_age_max_s
         self._unanswered = peer.journal.unanswered
-        self._machine = CommandTracker[RequestAndCommand]()
-        self._unsent = self._machine.unsent
-        self._sent = self._machine.sent
+        self.machine = CommandTracker[RequestAndCommand]()
+        self._unsent = self.machine.unsent
+        self._sent = self.machine.sent
         self._misrouted: list[RequestAndCommand] = []
         self._duplicates: list[tuple[RequestAndCommand, pb.CommandResult]] = []
         self._duplicates_lock = asyncio.Lock()
         self._reroute_lock = asyncio.Lock()
         self._wake = asyncio.Event()
         self._carrier: Carrier | None = None
-        self._has_results = False
+        self.link_lane: Carrier | None = None  # the carrier, if it is a lane of a gateway link
         # Set when an order session opens. A resent request may be older than the first in the
         # queue, so the age of the first is then not enough to check.
         self._must_check_all_ages = False
@@ -72,12 +72,23 @@ class ShardOrderSender:
             self._fail(entry, f"not entered: {self._shard.outage().message}")
         else:
             _, command = entry
-            self._machine.add(self._machine.encode(command), entry)
+            self.machine.add(self.machine.encode(command), entry)
             if self._carrier is None:
                 self._wake.set()
             else:
                 self._peer.connection.after_commit(self._send)
         return len(self._unsent)
+
+    def send_queued(self, *, after_commit: bool) -> None:
+        """Send the commands that the native path has added to `machine`."""
+        if not self._unsent:
+            return
+        if self._carrier is None:
+            self._wake.set()
+        elif after_commit:
+            self._peer.connection.after_commit(self._send)
+        else:
+            self._carrier.flush()
 
     async def run(self) -> None:
         """Keep an order session open from the first request on."""
@@ -90,7 +101,7 @@ class ShardOrderSender:
             except ClientError as error:
                 self._log_interruption(error)
                 if not isinstance(error, UnavailableError) or self._shard.is_down:
-                    for post in self._machine.drop():
+                    for post in self.machine.drop():
                         self._fail(post.tag, str(error))
                 self._reject_stale()
                 await asyncio.sleep(RETRY_S)
@@ -102,28 +113,28 @@ class ShardOrderSender:
         await self._executions.naming.register(self._shard)
         session = SessionContext(
             peer.shared(self._shard),
-            self._machine,
+            self.machine,
             self._on_answer,
             end_reasons.put_nowait,
             cancel_on_disconnect=peer.login.cancel_on_disconnect,
             omit_reports=True,
         )
         carrier = await session.log_on()
-        self._has_results = False
         try:
             self._executions.own(carrier.logon)
             await self._requeue_unanswered(carrier.epoch)
             self._must_check_all_ages = True
             self._carrier = carrier
+            self.link_lane = carrier if carrier.is_on_link else None
             peer.connection.after_commit(self._send)
             end_reason = await end_reasons.get()
             self._log_interruption(end_reason)
         except ClientError as error:
             self._log_interruption(error)
         finally:
-            self._carrier = None
+            self._carrier = self.link_lane = None
             carrier.leave()
-        if not self._has_results:  # The next session may also end at once, so do not spin.
+        if not carrier.has_results:  # The next session may also end at once, so do not spin.
             await asyncio.sleep(RETRY_S / 10)
 
     def _log_interruption(self, error: ClientError) -> None:
@@ -139,7 +150,7 @@ class ShardOrderSender:
             await self._shard.sync()
         if self._sent or self._executions.forks_ahead(self._shard):
             await self._executions.read(self._shard)
-            self._machine.requeue()
+            self.machine.requeue()
             self._drop_answered()
 
     def _send(self) -> None:
@@ -150,7 +161,6 @@ class ShardOrderSender:
 
     def _on_answer(self, post: PendingBatch[RequestAndCommand]) -> None:
         """Act on a result that the execution stream will not answer: a move, fault or duplicate."""
-        self._has_results = True
         entry = post.tag
         (result,) = post.results
         if type(result) is PlainResult:
@@ -242,7 +252,7 @@ class ShardOrderSender:
         self._drop_answered()
 
     def _drop_answered(self) -> None:
-        self._machine.drop(lambda entry: not self._is_waiting(entry))
+        self.machine.drop(lambda entry: not self._is_waiting(entry))
 
     def _unsent_cl_ord_ids(self) -> set[str]:
         entries = (post.tag for post in self._unsent)
