@@ -37,6 +37,7 @@ from exchange.services.fix.field_tables import (
     HARMLESS,
     INSTRUMENT,
     ONLY,
+    ONLY_IN_ORDERS,
     PLAIN_ORDER,
 )
 from tests.conformance.judges import public_data
@@ -182,7 +183,7 @@ async def test_every_field_is_applied_rejected_or_harmless(name, kind):
         else:
             for value in values if tag in ONLY else values[:1]:
                 result = await outcome(f"{tag}={value}")
-                if value in ONLY.get(tag, ()):
+                if value in (ONLY_IN_ORDERS if kind in "DG" else ONLY).get(tag, ()):
                     assert result == plain, tag
                 else:
                     assert re.match(rf"(tag {tag}|\w+ \({tag}\)) .*not supported", result), tag
