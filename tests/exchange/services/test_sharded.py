@@ -20,6 +20,8 @@ from exchange.client.calls import symbol_move
 from exchange.client.messages import AccountLimits
 from exchange.config.node_config import ChaosConfig
 from exchange.errors import OperatorFault
+from exchange.native.loop import LOOP
+from exchange.native.topics import FIX as NATIVE_FIX
 from exchange.services.clearing.agent import ClearingAgent
 from exchange.services.runtime.cluster import connections
 from tests.exchange.services.algos.rig import Algos
@@ -128,6 +130,26 @@ async def test_fix_goes_on_while_a_shard_is_down(tmp_path, down, lost, kept):
         await bring_up(v, down, "fix")
         await fix.ask("35=F|11=c|41=before", "150=4")
         await fix.expect_nothing_more()
+
+
+@pytest.mark.skipif(not (NATIVE_FIX and LOOP), reason="the native modules are not built")
+async def test_fix_takes_the_native_path_to_both_shards(tmp_path):
+    async with both(tmp_path, "fix") as v:
+        fix, metrics = await trader(v), v.context("fix").metrics
+
+        def native_counts():
+            names = ("lockstep_fix_requests_total", "lockstep_fix_reports_total")
+            return [metrics.get_sample_value(name, {"path": "native"}) for name in names]
+
+        await fix.ask(ABC + "a", "150=0")
+        await fix.ask(XYZ + "x", "150=0")
+        requests, reports = native_counts()
+        await fix.ask(ABC + "b", "150=0|55=ABC")
+        await fix.ask(XYZ + "y", "150=0|55=XYZ")
+        await fix.ask("35=G|11=z|41=y|55=XYZ|54=1|40=2|38=20|44=25", "150=5|38=20")
+        await fix.ask("35=F|11=c|41=z|55=XYZ", "150=4|55=XYZ")
+        await fix.ask("35=F|11=d|41=b|55=ABC", "150=4|55=ABC")
+        assert native_counts() == [requests + 5, reports + 5]
 
 
 async def test_one_web_endpoint_covers_both_shards(tmp_path):

@@ -145,7 +145,7 @@ async def search(v, power, chance, rounds):
         first, is_first_pass = len(sent), number < POINTS
         power.points_left = 1 + number % POINTS
         if is_first_pass or chance.random() < 0.3:  # One request passes each point once.
-            send(requests.next())
+            send(requests.order() if is_first_pass else requests.next())
             await eventually(lambda: power.is_off or not fix.inbox.empty(), every=0.002)
         elif chance.random() < 0.3:
             power.points_left += POINTS
@@ -159,7 +159,8 @@ async def search(v, power, chance, rounds):
             if not is_first_pass and chance.random() < 0.3:
                 forget_sent(fix)
                 withdrawn.update(sent[first:])
-            power.points_left = chance.choice((0, 0, chance.randint(1, 12)))  # during the recovery
+            if not is_first_pass and chance.random() < 0.3:
+                power.points_left = chance.randint(1, 12)  # a crash during the recovery
             await log_on(fix, power)
             await drain(fix, power, received)
         power.points_left = 0
@@ -221,7 +222,7 @@ def settings(**fix):
     return {"fix": {"listen": f"127.0.0.1:{free_port()}", "fsync": False, **fix}}
 
 
-@pytest.mark.parametrize(("seed", "rounds"), [(1, 8), pytest.param(2, 60, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("seed", "rounds"), [(1, 10), pytest.param(2, 60, marks=pytest.mark.slow)])
 async def test_a_crash_at_any_point(tmp_path, monkeypatch, lost, seed, rounds):
     power = PowerSwitch(monkeypatch, BufferedStore)
     async with venue(tmp_path, "fix", config=settings()) as v:
