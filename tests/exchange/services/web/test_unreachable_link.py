@@ -18,6 +18,11 @@ from tests.web_rig import web_venue
 pytestmark = pytest.mark.skipif(bool(why_unavailable()), reason="the native path is not built")
 
 
+def order_notices(service):
+    """The feeds of the same process have a notice of their own."""
+    return [text for text in service.notices if not text.startswith("no event link")]
+
+
 @pytest.mark.parametrize(("drops", "repaired"), [(False, "auto"), (True, "")])
 async def test_orders_flow_and_a_notice_lasts_until_the_repair(
     tmp_path, monkeypatch, caplog, drops, repaired
@@ -46,7 +51,7 @@ async def test_orders_flow_and_a_notice_lasts_until_the_repair(
             await rig.restart_node()
             await alice.order("BUY", 1, 99)
             web = await eventually(status)
-            (notice,) = web.notices
+            (notice,) = order_notices(web)
             assert web.healthy
             assert f"no gateway link to 127.0.0.1 port {port}" in notice
             assert ("no answer" in notice) == drops
@@ -58,4 +63,4 @@ async def test_orders_flow_and_a_notice_lasts_until_the_repair(
                 replace(rig.node.config, listen=rig.endpoint, link_listen=repaired)
             )
             await alice.order("BUY", 1, 99)
-            assert not (await eventually(status)).notices
+            assert not order_notices(await eventually(status))
