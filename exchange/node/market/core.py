@@ -253,7 +253,7 @@ class MarketCore:
         calls = CoreCalls(
             deliver=self._deliver_native,
             closed_gate=self._gates.closed,
-            allowed_delay_s=partial(self._feeds.allowed_delay_s, only_order_flow=True),
+            has_subscribers=lambda: self._feeds.allowed_delay_s(only_order_flow=True) < PAGE_S,
             look_again=self._consider_grant,
             on_fault=self._on_fault,
         )

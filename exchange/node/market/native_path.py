@@ -52,7 +52,11 @@ class MarketSettings(NamedTuple):
     reject_codes: bytes = reports.REJECT_CODES
     reported_kinds: bytes = reports.REPORTED.flags
     recalling_kinds: bytes = bytes(map(max, reports.NAMES.flags, reports.DAY_END.flags))
-    order_flow_kinds: bytes = ORDER_FLOW.flags
+
+    @property
+    def order_flow_kinds(self) -> bytes:
+        """A flag for each kind of event that may wait for a long page."""
+        return ORDER_FLOW.flags
 
 
 class CoreCalls(NamedTuple):
@@ -60,13 +64,13 @@ class CoreCalls(NamedTuple):
 
     Attributes:
         deliver: consecutive entries of the ring.
+        has_subscribers: whether any wants order flow sooner than PAGE_S.
         look_again: has the committer consider a grant.
-        allowed_delay_s: how long order flow may wait for the subscribers' sake.
     """
 
     deliver: Callable[[list[AppliedEntry]], None]
     closed_gate: Callable[[], str]
-    allowed_delay_s: Callable[[], float]
+    has_subscribers: Callable[[], bool]
     look_again: Callable[[], None]
     on_fault: Callable[[BaseException], None]
 
@@ -171,18 +175,19 @@ class NativePath:
             self._is_delivering = False
         # The loop does not call for the next rare event, but counts on the short wait.
         has_rare_event = page[-1]
-        self._page_after(0 if has_rare_event else self._core.allowed_delay_s())
+        is_prompt = has_rare_event or self._core.has_subscribers()
+        self._page_after(SUBSCRIBED_PAGE_S if is_prompt else PAGE_S)
 
     def on_subscriber(self) -> None:
         """Take the next page sooner if a new subscriber needs that."""
-        if self._page_timer is not None and self._core.allowed_delay_s() < self._page_wait_s:
-            self._page_after(0)
+        is_long = self._page_timer is not None and self._page_wait_s > SUBSCRIBED_PAGE_S
+        if is_long and self._core.has_subscribers():
+            self._page_after(SUBSCRIBED_PAGE_S)
 
-    def _page_after(self, delay_s: float) -> None:
+    def _page_after(self, wait_s: float) -> None:
         if self._page_timer is not None:
             self._page_timer.cancel()
-        self._page_wait_s = delay_s
-        wait_s = min(max(delay_s, SUBSCRIBED_PAGE_S), PAGE_S)
+        self._page_wait_s = wait_s
         self._page_timer = self._loop.call_later(wait_s, self._on_page_timer)
 
     def close(self) -> None:
