@@ -259,6 +259,15 @@ class OrderBooks:
         asks = sorted(book.asks.values())
         return DepthView(bids[: levels or None], asks[: levels or None])
 
+    def copy_levels(self) -> list[tuple[int, Side, list[LevelView]]]:
+        """Each side of each book, with its levels in no order."""
+        self._apply_deferred()
+        return [
+            (instrument_id, side, list(book.side(side).values()))
+            for instrument_id, book in self._books.items()
+            for side in Side
+        ]
+
     def snapshot(self, instrument_id: int, levels: int = 0) -> BookUpdate:
         """The displayed book as an update that replaces everything."""
         self._apply_deferred()

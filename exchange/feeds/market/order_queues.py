@@ -111,6 +111,16 @@ class OrderQueues:
         """The state, without the trading phases."""
         return self._native.save()
 
+    @property
+    def order_count(self) -> int:
+        """How many open orders the books have."""
+        return self._native.order_count()
+
+    def save_in_parts(self, orders_per_part: int) -> tuple[int, Iterator[bytes]]:
+        """As `save`, for the state now. Batches may be applied while the parts are read."""
+        last_reference = self._native.begin_copy()
+        return last_reference, iter(lambda: self._native.copy_some(orders_per_part), None)
+
     def restore(self, saved: tuple[int, bytes]) -> None:
         """Fill empty books from `save` or `saved_queues`."""
         self._native.restore(*saved)

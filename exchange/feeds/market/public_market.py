@@ -151,12 +151,18 @@ class PublicMarket:
         self.log_index = head.log_index
 
     def image(self) -> MarketImage:
+        return self._image(self.books, self.queues.save() if self.queues else None)
+
+    def image_without_books(self, last_reference: int) -> MarketImage:
+        """The image with neither levels nor orders, for a caller that saves those in parts."""
+        return self._image(OrderBooks(), (last_reference, b""))
+
+    def _image(self, books: OrderBooks, queues: tuple[int, bytes] | None) -> MarketImage:
         states = [
             self.trading_status.of(instrument.instrument_id)
             for instrument in self.directory.instruments()
         ]
-        queues = self.queues.save() if self.queues else None
-        events = _recreating_events(self.directory, self.books, self.trading_status.calls)
+        events = _recreating_events(self.directory, books, self.trading_status.calls)
         return MarketImage(self.seq, self.ts_ns, events, _stored_states(states), queues)
 
 

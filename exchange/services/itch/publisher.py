@@ -70,9 +70,9 @@ async def publish(ctx: Context[Config]) -> None:
     line, market = _LineSender(ctx, feed, messages), feed.market
     live_from, is_live = (await ctx.client.status()).last_seq, False
 
-    def state() -> _SessionCheckpoint:
+    def state(image: MarketImage | None = None) -> _SessionCheckpoint:
         messages.flush()
-        return msgspec.structs.replace(saved, image=market.image())
+        return msgspec.structs.replace(saved, image=image or market.image())
 
     pages = follow(ctx, market, cache, state, prefer=ctx.config.source, live=line.reader)
     async with aclosing(pages):

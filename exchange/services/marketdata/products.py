@@ -140,10 +140,11 @@ class MarketProducts(PublicMarket):
             bid, ask = (levels[0][:2] if levels else (0, 0) for levels in depth)
             self.tickers[instrument.instrument_id].bbo = bid + ask
 
-    def saved(self) -> ProductState:
-        """The state to checkpoint. The tape is written up to it."""
+    def saved(self, image: MarketImage | None = None) -> ProductState:
+        """The state to checkpoint, by default with the present image. The tape is written."""
         self.tape.flush()
-        return msgspec.structs.replace(self.state, image=self.image(), tickers=dict(self.tickers))
+        image = image or self.image()
+        return msgspec.structs.replace(self.state, image=image, tickers=dict(self.tickers))
 
     @property
     def is_watched(self) -> bool:

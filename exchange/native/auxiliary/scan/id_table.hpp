@@ -38,6 +38,9 @@ class IdTable {
     slots_[hole] = {};
   }
 
+  // The values in the order of their storage, erased ones included. A place stays the same while the table changes.
+  const std::deque<Value>& storage() const { return values_; }
+
   void each(auto&& visit) const {
     for (const Slot& slot : slots_)
       if (slot.value) visit(*slot.value);

@@ -6,7 +6,9 @@
 #pragma once
 
 #include <algorithm>
+#include <optional>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "event_batch.hpp"
@@ -90,9 +92,50 @@ class OrderQueues {
     return found;
   }
 
+  // Starts a copy of the orders as they are now. `copy_some` gives it in parts, and batches may be applied between.
+  void begin_copy() {
+    copy_.emplace();
+    for (const auto& [instrument_id, book] : books) copy_->books.push_back(&book);
+  }
+
+  // Returns up to about `count` more orders of the copy, or nullopt after the last. One may come twice, unchanged.
+  std::optional<std::vector<QueuedOrder>> copy_some(size_t count) {
+    if (!copy_ || copy_->books.empty()) {
+      copy_.reset();
+      return std::nullopt;
+    }
+    std::vector<QueuedOrder> orders = std::exchange(copy_->preserved, {});
+    for (; count > 0 && !copy_->books.empty(); --count) {
+      const std::deque<QueuedOrder>& storage = copy_->books.back()->orders.storage();
+      if (copy_->next_place >= storage.size()) {
+        copy_->books.pop_back();
+        copy_->next_place = 0;
+        continue;
+      }
+      const QueuedOrder& order = storage[copy_->next_place++];
+      if (order.order_id && !copy_->changed.contains(&order)) orders.push_back(order);
+    }
+    return orders;
+  }
+
  private:
+  // The progress of a copy. An order that changes during it is preserved first, and then skipped by the scan.
+  struct Copy {
+    std::vector<const Book*> books;  // Those that remain; the last one is scanned from `next_place` on.
+    size_t next_place = 0;
+    std::unordered_set<const QueuedOrder*> changed;
+    std::vector<QueuedOrder> preserved;
+  };
+
+  // Storage that holds no order has the id 0.
+  void before_change(const QueuedOrder& order) {
+    if (copy_ && copy_->changed.insert(&order).second && order.order_id) copy_->preserved.push_back(order);
+  }
+
   QueuedOrder* find(int64_t instrument_id, uint64_t order_id) {
-    return books[instrument_id].orders.find(static_cast<int64_t>(order_id));
+    QueuedOrder* order = books[instrument_id].orders.find(static_cast<int64_t>(order_id));
+    if (order) before_change(*order);
+    return order;
   }
   QueuedOrder* find(const OrderState& s) { return find(s.instrument_id, s.order_id); }
 
@@ -102,6 +145,7 @@ class OrderQueues {
     Book& book = books[s.instrument_id];
     auto id = static_cast<int64_t>(s.order_id);
     QueuedOrder& o = book.orders[id];
+    before_change(o);
     o = {s.instrument_id, id, s.account_id, s.side, 0, 0, 0, 0, 0, 0};
     if (s.ord_type == OrdType::STOP_ || s.ord_type == OrdType::STOP_LIMIT_ || s.ord_type == OrdType::TRAILING_STOP_ ||
         s.ord_type == OrdType::TRAILING_STOP_LIMIT_ || s.ord_type == OrdType::MARKET_IF_TOUCHED_ ||
@@ -214,7 +258,7 @@ class OrderQueues {
     if (!o) return;
     shrink(*o, 0);
     if (o->reference < 0) pending_[static_cast<size_t>(-o->reference - 1)] = nullptr;
-    books[o->instrument_id].orders.erase(o->order_id);
+    books[o->instrument_id].orders.erase(std::exchange(o->order_id, 0));
   }
   void publish() {
     for (QueuedOrder* o : pending_) {
@@ -236,6 +280,7 @@ class OrderQueues {
   }
 
   std::vector<QueuedOrder*> pending_;
+  std::optional<Copy> copy_;
   int64_t seq_ = 0, ts_ns_ = 0;
 };
 

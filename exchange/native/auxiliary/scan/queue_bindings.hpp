@@ -40,10 +40,26 @@ inline Ref position(OrderQueues& self, uint64_t order_id) {
   return none();
 }
 
-inline Ref save(OrderQueues& self) {
+inline size_t count_orders(const OrderQueues& self) {
   size_t count = 0;
   for (const auto& [instrument_id, book] : self.books) count += book.orders.size();
-  Ref all = py::blank_bytes(count * sizeof(QueuedOrder));
+  return count;
+}
+
+inline Ref order_count(OrderQueues& self) { return py::make(count_orders(self)); }
+
+inline Ref begin_copy(OrderQueues& self) {
+  self.begin_copy();
+  return py::make(self.last_reference);
+}
+
+inline Ref copy_some(OrderQueues& self, size_t count) {
+  std::optional<std::vector<QueuedOrder>> orders = self.copy_some(count);
+  return orders ? packed(*orders) : none();
+}
+
+inline Ref save(OrderQueues& self) {
+  Ref all = py::blank_bytes(count_orders(self) * sizeof(QueuedOrder));
   uint8_t* at = py::writable(all);
   for (const auto& [instrument_id, book] : self.books)
     book.orders.each([&](const QueuedOrder& o) {
@@ -90,6 +106,9 @@ inline PyMethodDef methods[] = {
     py::def<displayed>("displayed", "One book as additions in priority order."),
     py::def<position>("position", "Where a displayed order stands."),
     py::def<save>("save", "The last reference and all orders."),
+    py::def<order_count>("order_count", "How many orders the books have."),
+    py::def<begin_copy>("begin_copy", "Start a copy of the orders; gives the last reference."),
+    py::def<copy_some>("copy_some", "More orders of the copy, or None."),
     py::def<restore>("restore", "Take what `save` returned."),
     {},
 };

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from contextlib import ExitStack, closing
 from pathlib import Path
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol, TypeVar, cast
 
 import msgspec
 
@@ -15,6 +15,7 @@ from exchange.client.feeds.events import Position
 from exchange.feeds.market.public_market import MarketImage
 from exchange.model.versions.stored_format import Unreadable, check_format, decode_stored
 from exchange.services.runtime.context import Context
+from exchange.services.runtime.folding import image_parts
 from exchange.services.runtime.state.rebuilding import move_aside, set_aside
 from exchange.services.runtime.state.rewinding import Rewind
 
@@ -32,6 +33,9 @@ CHECKPOINT_S = 5.0
 CHECKPOINT_SHARE = 0.01
 """Large markets are saved less often, so that saving takes this share of the time at most."""
 
+WHOLE, IN_PARTS = 1, 2
+"""The file's versions: the checkpoint has the whole image, or its books are in `image_parts`."""
+
 
 class LocalCache:
     """A feed service's private SQLite cache of rebuildable rows, with its checkpoint.
@@ -40,13 +44,14 @@ class LocalCache:
     """
 
     def __init__(self, path: Path | str, schema: str) -> None:
-        self.db, self._path = sqlite3.connect(path), path
+        self.db, self.path = sqlite3.connect(path), path
         try:
-            check_format(str(path), self.db.execute("PRAGMA user_version").fetchone()[0] or 1)
+            version = self.db.execute("PRAGMA user_version").fetchone()[0] or WHOLE
+            check_format(str(path), version, newest=IN_PARTS)
             self.db.executescript(
                 "PRAGMA page_size = 16384; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
                 "CREATE TABLE IF NOT EXISTS checkpoint (id INTEGER PRIMARY KEY, state BLOB);"
-                f"PRAGMA user_version = 1; {schema}"
+                f"PRAGMA user_version = {version}; {image_parts.SCHEMA}; {schema}"
             )
         except BaseException:
             self.db.close()
@@ -57,23 +62,43 @@ class LocalCache:
     def load(self, kind: type[T]) -> T | None:
         """The state of the last checkpoint. Raises Unreadable."""
         row = self.db.execute("SELECT CAST(state AS BLOB) FROM checkpoint").fetchone()
-        what = f"the checkpoint in {self._path}"
-        return decode_stored(what, row[0] or b"", kind, "it is discarded") if row else None
+        what = f"the checkpoint in {self.path}"
+        if not row:
+            return None
+        state: Any = decode_stored(what, row[0] or b"", kind, "it is discarded")
+        if self.db.execute("PRAGMA user_version").fetchone()[0] == IN_PARTS:
+            state.image = image_parts.assemble(what, state.image, self.db)
+        return cast("T", state)
+
+    def is_due(self, seq: int) -> bool:
+        """Whether it is time for a checkpoint after an event."""
+        return seq != self._saved_seq and time.monotonic() >= self._due
 
     def checkpoint(self, seq: int, state: Callable[[], object], *, at_once: bool = False) -> None:
         """Commit the rows together with the state after event `seq`, if that is due."""
-        if seq == self._saved_seq or (time.monotonic() < self._due and not at_once):
+        if not (self.is_due(seq) or (at_once and seq != self._saved_seq)):
             return
         begun = time.thread_time()
-        self.db.execute("REPLACE INTO checkpoint VALUES (1, ?)", (msgspec.json.encode(state()),))
+        self.db.execute("DELETE FROM image_parts")
+        self.commit(state(), WHOLE)
+        self.saved(seq, time.thread_time() - begun)
+
+    def commit(self, state: object, version: int) -> None:
+        """Commit the rows together with a state."""
+        self.db.execute("REPLACE INTO checkpoint VALUES (1, ?)", (msgspec.json.encode(state),))
+        self.db.execute(f"PRAGMA user_version = {version}")
         self.db.commit()
-        pause_s = max(CHECKPOINT_S, (time.thread_time() - begun) / CHECKPOINT_SHARE)
-        self._due, self._saved_seq = time.monotonic() + pause_s, seq
+
+    def saved(self, seq: int, cpu_s: float) -> None:
+        """Note a checkpoint after an event, and schedule the next by what it has cost."""
+        self._due = time.monotonic() + max(CHECKPOINT_S, cpu_s / CHECKPOINT_SHARE)
+        self._saved_seq = seq
 
     def clear(self) -> None:
         """Forget everything."""
         for (table,) in list(self.db.execute("SELECT name FROM sqlite_master WHERE type='table'")):
             self.db.execute(f"DELETE FROM {table}")  # noqa: S608 - our own tables
+        self.db.execute(f"PRAGMA user_version = {WHOLE}")
         self.db.commit()
 
     def close(self) -> None:

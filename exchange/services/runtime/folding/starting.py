@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterator
-from contextlib import aclosing, contextmanager
+from contextlib import aclosing, closing, contextmanager
 from typing import Any
 
 from exchange.client import ClientError, SeqNotAvailableError
 from exchange.feeds.market.public_market import MarketImage, PublicMarket
 from exchange.services.runtime import Context, Page, Position
+from exchange.services.runtime.folding.gradual_checkpoints import GradualCheckpoints
 from exchange.services.runtime.folding.local_cache import LocalCache
 
 
@@ -28,16 +29,23 @@ async def follow(
     ctx: Context[Any],
     market: PublicMarket,
     cache: LocalCache,
-    state: Callable[[], object],
+    state: Callable[..., object],
     **options: Any,
 ) -> AsyncGenerator[Page, None]:
-    """The pages after a market's position, with a checkpoint when one is due and at a stop."""
+    """The pages after a market's position, with a checkpoint when one is due and at a stop.
+
+    `state` gives what is saved. It takes an image to put in place of the market's, or nothing.
+    """
+    gradual = GradualCheckpoints(ctx, market, cache, state)
     try:
         with saved_at_stop(ctx, market, cache, state):
             async with aclosing(ctx.events(Position(market.seq, market.ts_ns), **options)) as pages:
-                async for page in pages:
-                    yield page
-                    cache.checkpoint(market.seq, state)
+                with closing(gradual):
+                    async for page in pages:
+                        gradual.note(page.batches)
+                        yield page
+                        if not gradual.begin_if_due():
+                            cache.checkpoint(market.seq, state)
     except ClientError:  # the next start must meet the same obstacle at once
         cache.checkpoint(market.seq, state, at_once=True)
         raise
