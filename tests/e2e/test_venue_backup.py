@@ -389,3 +389,12 @@ def test_a_restored_venue_never_takes_the_originals_shard_for_its_own(tmp_path, 
     finally:
         for path in (data, new):
             exchange("down", "--data", str(path))
+
+
+async def test_a_shard_s_copy_of_surveillance_has_nothing_to_back_up(tmp_path):
+    async with sharded(tmp_path, "surveillance", "backup", secure=True) as rig:
+        await rig.shards["s2"].start_services("surveillance", config={"data_dir": "services-s2"})
+        await eventually(lambda: _running(rig, {"surveillance", "backup"}))
+        access = "--endpoints", rig.endpoint, "--token-file", tmp_path / "root.token"
+        made = await in_thread(*access, "venue", "backup", tmp_path / "backup")
+    assert made["services"] == ["s1/surveillance"]
