@@ -14,6 +14,9 @@ from exchange.services.runtime.moving.source import MovingStore
 from exchange.services.runtime.state.store_errors import BEHIND
 from storage.durable import fsync_directory
 
+TIME_SLICE_NS = 700_000
+"""Just above the slice of a node's native loop, which should still run first."""
+
 
 async def run(ctx: Context[Config]) -> None:
     """Accept FIX sessions until cancelled."""
@@ -63,9 +66,18 @@ async def run(ctx: Context[Config]) -> None:
         ctx.spawn(gateway.prune())
         ctx.spawn(follow_edition(gateway))
         ctx.spawn(store.maintain())
+        _shorten_time_slice(ctx)
         ctx.publish("fix", ctx.address_of(listener))
         ctx.ready()
         await gateway.acceptor.serve(listener)
+
+
+def _shorten_time_slice(ctx: Context[Config]) -> None:
+    """Let the event loop run first when it wakes on a shared core, until the service ends."""
+    from exchange.native.loop import LOOP
+
+    if bool(LOOP):
+        ctx.cleanup.callback(LOOP.set_time_slice, LOOP.set_time_slice(TIME_SLICE_NS))
 
 
 def before_move(moving: MovingStore) -> None:
