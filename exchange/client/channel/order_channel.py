@@ -52,6 +52,9 @@ LAST_WRITE_S = 0.1
 LAST_FRAMES_S = 0.25
 """How long a link is still read after its call has ended, which may overtake the last answers."""
 
+GATHER_TURNS_MAX = 3
+"""Further turns of the event loop in which frames may join one write, and so one log entry."""
+
 MESSAGE_BYTES_SPARE = 64
 LANE_BYTES_SPARE = 32
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
@@ -225,8 +228,15 @@ class OrderChannel:
 
     def _send_frame(self, frame: bytes) -> None:
         if not self._frames:
-            self._loop.call_soon(self._write_frames)
+            self._loop.call_soon(self._gather_frames, 1, GATHER_TURNS_MAX)
         self._frames.append(frame)
+
+    def _gather_frames(self, count_before: int, turns_left: int) -> None:
+        """Write a lone frame at once, and several when a poll of the sockets has added no more."""
+        if turns_left and len(self._frames) > count_before:
+            self._loop.call_soon(self._gather_frames, len(self._frames), turns_left - 1)
+        else:
+            self._write_frames()
 
     def _write_frames(self) -> None:
         data, self._frames = b"".join(self._frames), []
