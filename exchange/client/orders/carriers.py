@@ -61,9 +61,9 @@ class SessionContext(Generic[Tag]):
     Attributes:
         on_answer: gets each post that has all its results, in order.
         on_end: called once for each logon that ends other than by `leave` or `abort`.
-        omit_reports: results need not repeat what the member's report stream has. `on_answer` may
-            then be skipped for a result that says nothing else.
+        omit_reports: results need not repeat what the member's report stream has.
         open_stream: starts an OrderSession call. With it, only a gateway link is preferred to that.
+        skip_bare_results: `on_answer` need not get a success that has no reports.
     """
 
     caller: Caller
@@ -74,6 +74,7 @@ class SessionContext(Generic[Tag]):
     omit_reports: bool = False
     open_stream: Callable[[], SessionCall] | None = None
     patience: int = SILENT_LOOKS
+    skip_bare_results: bool = False
 
     async def log_on(self, after: Fault | None = None) -> Carrier:
         """Wait out a failover within the client's timeout. Raises ClientError."""
@@ -221,7 +222,7 @@ class _LaneCarrier(Carrier, Lane):
             self._answered.set_result(None)
 
     def receive_records(self, first_no: int, records: bytes) -> None:
-        is_bare = records == _BARE_RESULT and self._session.omit_reports and not self.is_over
+        is_bare = records == _BARE_RESULT and self._session.skip_bare_results and not self.is_over
         if is_bare and self._machine.settle_single(first_no):
             self.has_results = True
         else:

@@ -118,6 +118,7 @@ class ShardOrderSender:
             end_reasons.put_nowait,
             cancel_on_disconnect=peer.login.cancel_on_disconnect,
             omit_reports=True,
+            skip_bare_results=True,
         )
         carrier = await session.log_on()
         try:
