@@ -259,6 +259,7 @@ class Core(StatusCore, Protocol):
     """
 
     on_batch: Callable[[EventBatch], None] | None
+    is_batch_awaited: Callable[[], bool]
 
     @property
     def latencies(self) -> Latencies:

@@ -144,6 +144,7 @@ class MarketCore:
         events_digest: running digest over all events up to there.
         leadership: what this node may answer now.
         on_batch: gets every batch in log order, before answers and feeds.
+        is_batch_awaited: whether that has a client which wants its reports at once.
         native: the native path, if this node has one.
         commands_by_path: those that this node has sequenced, under "native" and "python".
     """
@@ -209,6 +210,7 @@ class MarketCore:
         self._totals = DeferredTotals(self._ledger, self._statistics, self._latencies, on_fault)
         self.traces: EntryTraces | None = None
         self.on_batch: Callable[[EventBatch], None] | None = None
+        self.is_batch_awaited: Callable[[], bool] = bool
         self._busy_poll = BusyPoll(parts.busy_poll_us) if parts.busy_poll_us else None
         self._inbox = CallbackQueue()
         self._set_up_admission(parts)
@@ -253,7 +255,7 @@ class MarketCore:
         calls = CoreCalls(
             deliver=self._deliver_native,
             closed_gate=self._gates.closed,
-            has_subscribers=lambda: self._feeds.allowed_delay_s(only_order_flow=True) < PAGE_S,
+            has_subscribers=self._is_order_flow_awaited,
             look_again=self._consider_grant,
             on_fault=self._on_fault,
         )
@@ -444,6 +446,11 @@ class MarketCore:
         self._log.is_read = self._has_live_readers()
         if self.native is not None:
             self.native.on_subscriber()
+
+    def _is_order_flow_awaited(self) -> bool:
+        if self.is_batch_awaited():
+            return True
+        return self._feeds.allowed_delay_s(only_order_flow=True) < PAGE_S
 
     def _has_live_readers(self) -> bool:
         links = self.native and self.native.links

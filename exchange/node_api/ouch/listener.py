@@ -77,6 +77,7 @@ class OuchListener:
                     raise OperatorFault(f"{message}; choose another address") from error
         self.endpoint = join_address(host, self._server.sockets[0].getsockname()[1])
         self.core.on_batch = self._on_batch
+        self.core.is_batch_awaited = lambda: len(self.fanout) > 0
 
     @property
     def session_count(self) -> int:

@@ -8,6 +8,7 @@ import socket
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from typing import NamedTuple
 
 from exchange.errors import check
@@ -132,7 +133,8 @@ class RelayedFeed(LiveFeed):
         self._relay = relay
         try:
             self.resume()
-            yield LinkSource(lambda: self._take_page(relay), relay.page_fd(), interrupts=True)
+            take_page = partial(self._take_page, relay)
+            yield LinkSource(take_page, relay.page_fd(), interrupts=True, stop=relay.stop)
         finally:
             relay.stop()
             thread.join()

@@ -64,10 +64,14 @@ async def run(ctx: Context[Config]) -> None:
     market = MarketProducts(
         state, Tape(cache.db), with_accounts=ctx.directory.rules_version < RULES_11
     )
-    live = LiveFeed(lambda: LINGER_MS / 1000 if market.is_watched else UNWATCHED_LINGER_S)
+
+    def linger_s() -> float:
+        return LINGER_MS / 1000 if market.is_watched else UNWATCHED_LINGER_S
+
+    live = LiveFeed(linger_s, link_role=PRIMARY)
     servicer = LiveServicer(ctx, market, ctx.config.quality, live=live)
     ctx.spawn(_serve(ctx, market, servicer, live))
-    pages = follow(ctx, market, cache, market.saved, linger_ms=LINGER_MS, prefer=PRIMARY, live=live)
+    pages = follow(ctx, market, cache, market.saved, linger_ms=LINGER_MS, live=live)
     with closing(market):
         async with aclosing(pages):
             async for page in pages:

@@ -37,11 +37,13 @@ class LinkSource(NamedTuple):
         read: as `EventLinkReader.read`.
         fd: readable when `read` has something.
         interrupts: `fd` is readable during a pause only if the pause has to end.
+        stop: after this, one more `read` has all that the source has acted on.
     """
 
     read: Callable[[], tuple[list[bytes], bool, str]]
     fd: int
     interrupts: bool = False
+    stop: Callable[[], None] = lambda: None
 
 
 class LiveFeed:
@@ -49,15 +51,16 @@ class LiveFeed:
 
     Args:
         linger_s: how long to collect after a page, while nobody needs the next one at once.
+        link_role: of the node to link to; "" = the role that its gRPC stream prefers.
 
     Attributes:
         may_link: while this is False, the reader stays on its gRPC stream.
         is_linked: its pages now come from a link.
     """
 
-    def __init__(self, linger_s: Callable[[], float] = float) -> None:
+    def __init__(self, linger_s: Callable[[], float] = float, link_role: str = "") -> None:
         self.may_link, self.is_linked = True, False
-        self._linger_s = linger_s
+        self._linger_s, self._link_role = linger_s, link_role
         self._wakeup = asyncio.Event()
         self._is_hurried = self._is_watching = self._wants_input = False
         self._waiters: list[asyncio.Event] = []
@@ -91,13 +94,14 @@ class LiveFeed:
         self, cluster: ClusterConnection, cursor: EventCursor, prefer: str
     ) -> AsyncGenerator[Page, None]:
         """As `ClusterConnection.pages`."""
-        dialer = _Dialer(cluster, prefer)
+        link_role = self._link_role or prefer
+        dialer = _Dialer(cluster, link_role)
         while True:
             async with aclosing(dialer):
                 async with aclosing(cluster.pages(cursor, prefer)) as pages:
                     while not (link := dialer.link_for(cursor.position.seq, self)):
                         yield await anext(pages)
-                async with aclosing(self.link_pages(cluster, link, cursor, prefer)) as pages:
+                async with aclosing(self.link_pages(cluster, link, cursor, link_role)) as pages:
                     async for page in pages:
                         yield page
 
@@ -109,28 +113,32 @@ class LiveFeed:
         reader.open(link.wire, link.unread, cursor.position.seq)
         link.call.add_done_callback(lambda _: self.hurry())
         with self.source(reader, link.wire.fileno()) as source, self._linked(source, cursor):
-            end_reason, is_quiet, overdue_seq = "", False, 0
+            end_reason, paged_s, overdue_seq = "", time.monotonic(), 0
             while not end_reason:
                 waiters, self._is_hurried = list(self._waiters), False
+                if why_leave := _why_leave(cluster, link, prefer):
+                    source.stop()
                 raws, has_more, end_reason = source.read()
+                end_reason = end_reason or why_leave
+                is_quiet = not raws and time.monotonic() >= paged_s + IDLE_S
                 if raws:
                     head = EventBatch(raws[-1]).head
-                    cursor.position = Position(head.last_seq, head.ts_ns)
-                    overdue_seq = 0
+                    cursor.position, overdue_seq = Position(head.last_seq, head.ts_ns), 0
                 elif is_quiet:
                     if cursor.position.seq < overdue_seq:
                         end_reason = "it is silent"
                     overdue_seq = cluster.latest.last_seq
                 if raws or is_quiet:
                     yield Page(list(map(EventBatch, raws)), cursor.position)
+                    paged_s = time.monotonic()
                 for waiter in () if has_more else waiters:
                     waiter.set()
-                end_reason = end_reason or _why_leave(cluster, link, prefer)
-                if has_more or end_reason:
+                if has_more or end_reason or self._is_hurried:
                     await asyncio.sleep(0)
-                    continue
-                pause_s = self._linger_s() if raws else 0
-                is_quiet = await self._wait(source, pause_s)
+                elif raws and (pause_s := self._linger_s()):
+                    await self._wait(source.fd, pause_s, wants_input=source.interrupts)
+                else:
+                    await self._wait(source.fd, paged_s + IDLE_S - time.monotonic())
         log.info("the event link to %s has ended: %s", link.node.name, end_reason)
 
     @contextmanager
@@ -144,27 +152,21 @@ class LiveFeed:
             for waiter in self._waiters:
                 waiter.set()
 
-    async def _wait(self, source: LinkSource, pause_s: float) -> bool:
-        """Pause, or with 0 wait for input. Returns whether IDLE_S has passed without any."""
-        if self._is_hurried:
-            await asyncio.sleep(0)
-            return False
+    async def _wait(self, fd: int, seconds: float, *, wants_input: bool = True) -> None:
         loop = asyncio.get_running_loop()
-        self._wants_input = not pause_s or source.interrupts
-        if not self._wants_input:
-            self._unwatch(source.fd)
+        self._wants_input = wants_input
+        if not wants_input:
+            self._unwatch(fd)
         elif not self._is_watching:
             self._is_watching = True
-            loop.add_reader(source.fd, self._on_input, source.fd)
+            loop.add_reader(fd, self._on_input, fd)
         self._wakeup.clear()
-        began_s = time.monotonic()
-        timer = loop.call_later(pause_s or IDLE_S, self._wakeup.set)
+        timer = loop.call_later(seconds, self._wakeup.set)
         try:
             await self._wakeup.wait()
         finally:
             timer.cancel()
             self._wants_input = False
-        return time.monotonic() - began_s > IDLE_S / 2
 
     # The descriptor stays watched between two waits, unless it would keep the event loop spinning.
     def _on_input(self, fd: int) -> None:

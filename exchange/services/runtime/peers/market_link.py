@@ -27,7 +27,7 @@ from exchange.model.batches.event_columns import rows
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.batches.excerpt import By, Print, excerpts
 from exchange.model.enums import InstrumentStatus
-from exchange.model.event import InstrumentChanged, LevelChanged
+from exchange.model.event import Event, InstrumentChanged, LevelChanged, PhaseChanged
 from exchange.rpc.market_data.live_reader import HEARTBEAT_S
 from exchange.rpc.translate.api_enum import api_enum
 from exchange.rpc.translate.former_terms import with_former_terms
@@ -49,31 +49,41 @@ UNUSED_S = 5.0
 _PRINTS = kinds_of(*get_args(Print))
 _LEVELS = kinds_of(LevelChanged)
 _LISTINGS = kinds_of(InstrumentChanged)
+_CONTROLS = kinds_of(InstrumentChanged, PhaseChanged)
 
 Reopen = Callable[[int], Any]
 """Opens the gRPC call from a sequence number on."""
 
 
 class _Tap:
-    """What a link has had for one stream since `after_seq`. That is None while there is no link."""
+    """What a link has had for one stream.
+
+    Attributes:
+        after_seq: it has everything after this event; None while there is no link.
+        is_ending: nothing follows what waits, because the symbol has moved.
+        phase: the instrument's newest phase, after the event at which it was seen.
+    """
 
     def __init__(self, symbol: str, *, is_book: bool) -> None:
         self.symbol, self.is_book = symbol, is_book
         self.instrument_id = 0
         self.after_seq: int | None = None
+        self.is_ending = self.is_conflated = False
         self.trades: list[pb.Trade] = []
         self.levels: dict[tuple[int, int], tuple[int, int, int]] = {}  # seq, quantity, orders
+        self.phase = (0, 0)
         self.changed = asyncio.Event()
 
     def restart(self, after_seq: int | None) -> None:
         """Drop what waits."""
         self.after_seq, self.trades, self.levels = after_seq, [], {}
+        self.is_ending = False
         self.changed.set()
 
     def take(self, seq: int, directory: Directory) -> Any:
         """The stream's next message after an event; None if nothing waits."""
         if self.is_book:
-            return self._book_message(seq, directory)
+            return self._book_message(seq)
         trades, self.trades = [trade for trade in self.trades if trade.seq > seq], []
         if not trades:
             return None
@@ -82,9 +92,11 @@ class _Tap:
             with_former_terms(trade, directory, trade.seq)
         return message
 
-    def _book_message(self, seq: int, directory: Directory) -> pb.SubscribeOrderBookResponse | None:
-        levels, self.levels = self.levels, {}
-        message = pb.SubscribeOrderBookResponse(phase=api_enum(directory.phase(self.instrument_id)))
+    def _book_message(self, seq: int) -> pb.SubscribeOrderBookResponse | None:
+        message = pb.SubscribeOrderBookResponse(
+            phase=api_enum(self.phase[1]), conflated=self.is_conflated
+        )
+        levels, self.levels, self.is_conflated = self.levels, {}, False
         for (side, price), (level_seq, qty, order_count) in levels.items():
             if level_seq > seq:
                 message.updates.add(
@@ -95,8 +107,10 @@ class _Tap:
 
     def heartbeat(self, seq: int) -> Any:
         """The message that only advances the stream's position."""
-        response = pb.SubscribeOrderBookResponse if self.is_book else pb.SubscribeTradesResponse
-        return response(seq=seq, heartbeat=True)
+        if self.is_book:
+            phase = api_enum(self.phase[1])
+            return pb.SubscribeOrderBookResponse(seq=seq, heartbeat=True, phase=phase)
+        return pb.SubscribeTradesResponse(seq=seq, heartbeat=True)
 
 
 class _ShardLink:
@@ -148,14 +162,20 @@ class _ShardLink:
         return self._book_taps if tap.is_book else self._trade_taps
 
     def _start(self, tap: _Tap) -> None:
-        listed = self.shard.directory.instrument_by_symbol(tap.symbol)
+        directory = self.shard.directory
+        # Another instrument may take the symbol later, so it is looked up only once.
+        if not tap.instrument_id and (named := directory.instrument_by_symbol(tap.symbol)):
+            tap.instrument_id = named.instrument_id
+        listed = directory.instrument(tap.instrument_id)
         if self.seq is not None and listed and listed.status != InstrumentStatus.MOVED:
-            tap.instrument_id = listed.instrument_id
             tap.restart(self.seq)
             self._by_instrument(tap)[tap.instrument_id].add(tap)
 
     def _stop(self, tap: _Tap) -> None:
         tap.restart(None)
+        self._unregister(tap)
+
+    def _unregister(self, tap: _Tap) -> None:
         taps = self._by_instrument(tap)
         taps[tap.instrument_id].discard(tap)
         if not taps[tap.instrument_id]:
@@ -171,7 +191,8 @@ class _ShardLink:
             pause_s = min(2 * pause_s, REDIAL_S_MAX) if self.seq is None else REDIAL_S
             self.seq = None
             for tap in self._taps:
-                self._stop(tap)
+                if not tap.is_ending:
+                    self._stop(tap)
             await asyncio.sleep(pause_s if self.shard.has_primary else REDIAL_S)
 
     async def _follow(self) -> None:
@@ -183,7 +204,8 @@ class _ShardLink:
                 message_count = self._publish(batches, position.seq)
                 is_first, self.seq, self.cluster_id = self.seq is None, position.seq, cluster_id
                 for tap in self._taps if is_first else ():
-                    self._start(tap)
+                    if not tap.is_ending:
+                        self._start(tap)
                 self._throttle.charge(0, time.thread_time() - began_s)
                 await self._throttle.sent(message_count)
 
@@ -194,12 +216,22 @@ class _ShardLink:
             tap.changed.set()
             if len(tap.trades) + len(tap.levels) > PENDING_MAX:
                 tap.restart(last_seq)
-        if kinds_in(batches) & _LISTINGS.mask:  # only the node's stream says where a symbol went
-            for tap in self._taps:
-                listed = self.shard.directory.instrument(tap.instrument_id)
-                if listed and listed.status == InstrumentStatus.MOVED:
-                    self._stop(tap)
+        for batch in having(batches, _CONTROLS):
+            for seq, _, event in batch.of_kinds(_CONTROLS):
+                self._on_control(seq, event)
         return len(touched)
+
+    def _on_control(self, seq: int, event: Event) -> None:
+        if isinstance(event, PhaseChanged):
+            for tap in self._book_taps.get(event.instrument_id, ()):
+                tap.phase = max(tap.phase, (seq, event.phase))
+        elif isinstance(event, InstrumentChanged):
+            listed = event.instrument
+            if listed.status == InstrumentStatus.MOVED:  # only the node's stream says where to
+                for taps in (self._trade_taps, self._book_taps):
+                    for tap in taps.pop(listed.instrument_id, ()):
+                        tap.is_ending = True
+                        tap.changed.set()
 
     def _publish_trades(self, batches: Sequence[EventBatch]) -> Iterable[_Tap]:
         for batch in having(batches, _PRINTS) if self._trade_taps else ():
@@ -214,13 +246,18 @@ class _ShardLink:
         if not (self._book_taps and kinds_in(batches) & _LEVELS.mask):
             return
         changed: defaultdict[int, dict[tuple[int, int], tuple[int, int, int]]] = defaultdict(dict)
+        repeated: set[int] = set()
         for instrument_id, side, price, seq, qty, order_count in rows(
             batches, LevelChanged, "instrument_id", "side", "price", "seq", "qty", "order_count"
         ):
             if instrument_id in self._book_taps:
+                if (side, price) in changed[instrument_id]:
+                    repeated.add(instrument_id)
                 changed[instrument_id][side, price] = seq, qty, order_count
         for instrument_id, levels in changed.items():
             for tap in self._book_taps[instrument_id]:
+                is_overwritten = not tap.levels.keys().isdisjoint(levels)
+                tap.is_conflated |= is_overwritten or instrument_id in repeated
                 tap.levels |= levels
                 yield tap
 
@@ -251,6 +288,8 @@ class _LinkedCall:
         message = await self._call.read()
         if message is not grpc.aio.EOF:
             self._seq = message.seq
+            if self._tap.is_book:
+                self._tap.phase = max(self._tap.phase, (message.seq, message.phase))
             if message.header.cluster_id == self._link.cluster_id and self._is_covered():
                 self._call.cancel()
                 self._call = None
@@ -266,6 +305,9 @@ class _LinkedCall:
             tap.changed.clear()
             if message := tap.take(self._seq, self._link.shard.directory):
                 return message
+            if tap.is_ending:
+                tap.restart(None)
+                break
             if time.monotonic() >= due_s:
                 return tap.heartbeat(max(self._seq, self._link.seq or 0))
             with suppress(TimeoutError):

@@ -13,6 +13,7 @@ from exchange.services.runtime import Service
 from exchange.services.runtime.peers import market_link
 from tests.linked_market import event_links, events_after, needs_links, trade_at_random
 from tests.service_rig import venue
+from tests.shard_rig import sharded
 from tests.waiting import eventually
 
 pytestmark = needs_links
@@ -106,3 +107,25 @@ async def test_a_link_is_open_only_while_a_stream_is(tmp_path, monkeypatch):
         async with client.watch_book("ABC"), client.trades("XYZ"):
             await eventually(lambda: len(event_links(v)) == 1)
         await eventually(lambda: not event_links(v))
+
+
+async def test_a_slow_reader_gets_the_last_trades_before_a_move(tmp_path, from_link):
+    async def trade():
+        await v.client("alice").submit_order("ABC", "buy", 1, "100")
+        return (await v.client("bob").submit_order("ABC", "sell", 1, "100")).reports[-1].trade_id
+
+    async def is_on_link():
+        await trade()
+        await anext(stream)
+        return from_link[False]
+
+    async with (
+        sharded(tmp_path, gateway=Service(idle, spans=True)) as v,
+        linked_client(v).trades("ABC", follow_moves=True) as stream,
+    ):
+        await eventually(is_on_link)
+        unread = await trade()
+        await v.admin.move_symbol("ABC", "s2")
+        await v.context("gateway").sync()
+        later = await trade()
+        assert [(await anext(stream)).trade_id for _ in range(2)] == [unread, later]
