@@ -137,6 +137,7 @@ class Shard(Clients):
         self.on_fork = log.reference.on_fork
         self._reference, self._stream, self._spawn = log.reference, log.stream, spawn
         self._progress: dict[EventCursor, int] = {}
+        self._awaited_seqs: dict[EventCursor, int] = {}
         self._consumer: PositionReporter | None = None
 
     @property
@@ -166,8 +167,8 @@ class Shard(Clients):
 
     @property
     def awaited_seq(self) -> int:
-        """The newest event to which the service's `events` have been hurried."""
-        return max((cursor.awaited_seq for cursor in self._progress), default=0)
+        """The newest event of the service's `events` that somebody has asked to wait for."""
+        return max(self._awaited_seqs.values(), default=0)
 
     @property
     def forks(self) -> list[Fork]:
@@ -243,7 +244,13 @@ class Shard(Clients):
         return seq
 
     def hurry_to(self, seq: int) -> None:
-        """Have the service's `events` get to an event without lingering."""
+        """Have the service's `events` get to an awaited event without lingering."""
+        for cursor in self._progress:
+            self._awaited_seqs[cursor] = max(self._awaited_seqs.get(cursor, 0), seq)
+        self.read_ahead_to(seq)
+
+    def read_ahead_to(self, seq: int) -> None:
+        """As `hurry_to`, for an event that nobody waits for: `awaited_seq` stays."""
         for cursor in self._progress:
             cursor.hurry(seq)
 
@@ -302,6 +309,7 @@ class Shard(Clients):
                     self._progress[cursor] = page.position.seq
         finally:
             del self._progress[cursor]
+            self._awaited_seqs.pop(cursor, None)
 
     async def linked_events(self, live: LiveFeed) -> AsyncGenerator[tuple[str, Page], None]:
         """The pages of one event link to the primary, from now on, each with the cluster's id.

@@ -235,7 +235,7 @@ def _behind(
         if one.ts_ns <= horizon_ns and (is_unread or is_required):
             times.append(one.ts_ns)
             if end and end != _UNASKED and any(other.is_awaited for other in readers):
-                one.shard.hurry_to(end)
+                one.shard.read_ahead_to(end)
     return times
 
 

@@ -60,3 +60,26 @@ async def test_a_query_of_clearing_waits_for_no_pause(tmp_path, monkeypatch):
             await trade(alice, bob, symbol)
             assert len(await clearing.rows("ListClearedTrades", member="alice")) == count
         assert not (await clearing.call("VerifyClearing")).breaks
+
+
+async def test_reading_another_shard_for_a_query_awaits_none_of_its_events(tmp_path, monkeypatch):
+    monkeypatch.setattr(event_servicer, "LINGER_MS_MAX", HOUR_MS)
+    merged = []
+
+    async def merge(ctx):
+        ctx.ready()
+        start = dict.fromkeys((0, 1), Position())
+        async for page in merged_events(ctx.shards, start, TRADES, HOUR_MS, hurried=hurried):
+            merged.extend(page.batches)
+
+    hurried = asyncio.Event()
+    async with sharded(tmp_path, merge=Service(merge, spans=True)) as v:
+        alice, bob = v.client("alice"), v.client("bob")
+        home, other = v.context("merge").shards
+        for _ in range(3):
+            await trade(alice, bob, "XYZ")
+            await trade(alice, bob, "ABC")
+        await home.hurry()
+        hurried.set()
+        await eventually(lambda: len(merged) == 6)
+        assert other.awaited_seq == 0
