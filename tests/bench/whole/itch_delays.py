@@ -38,9 +38,13 @@ def itch_delays_ms(endpoint):
             yield delays
         finally:
             is_over.set()
-    for packet, stamp in received.result():
+    next_seq = None
+    for raw, stamp in received.result():
         seconds, nanoseconds = TIMESPEC.unpack(stamp)
-        for message in MoldPacket.decode(packet).messages:
+        packet = MoldPacket.decode(raw)
+        assert next_seq in (None, packet.sequence), f"ITCH packets from message {next_seq} on were lost"
+        next_seq = packet.sequence + len(packet.messages)
+        for message in packet.messages:
             if message.startswith(b"A"):
                 delay_ns = (seconds * 10**9 + nanoseconds - decode(message)["time_ns"]) % DAY
                 delays.append(delay_ns / 1e6)
