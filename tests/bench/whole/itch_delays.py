@@ -42,7 +42,9 @@ def itch_delays_ms(endpoint):
     for raw, stamp in received.result():
         seconds, nanoseconds = TIMESPEC.unpack(stamp)
         packet = MoldPacket.decode(raw)
-        assert next_seq in (None, packet.sequence), f"ITCH packets from message {next_seq} on were lost"
+        assert next_seq in (None, packet.sequence), (
+            f"ITCH packets from message {next_seq} on were lost"
+        )
         next_seq = packet.sequence + len(packet.messages)
         for message in packet.messages:
             if message.startswith(b"A"):
