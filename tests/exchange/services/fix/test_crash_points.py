@@ -222,12 +222,19 @@ def settings(**fix):
     return {"fix": {"listen": f"127.0.0.1:{free_port()}", "fsync": False, **fix}}
 
 
-@pytest.mark.parametrize(("seed", "rounds"), [(1, 10), pytest.param(2, 60, marks=pytest.mark.slow)])
-async def test_a_crash_at_any_point(tmp_path, monkeypatch, lost, seed, rounds):
+def overlapping(**fix):
+    return settings(overlap_commit=True, **fix)
+
+
+@pytest.mark.parametrize(
+    ("seed", "rounds", "overlaps"),
+    [(1, 10, False), (1, 10, True), pytest.param(2, 60, True, marks=pytest.mark.slow)],
+)
+async def test_a_crash_at_any_point(tmp_path, monkeypatch, lost, *, seed, rounds, overlaps):
     power = PowerSwitch(monkeypatch, BufferedStore)
-    async with venue(tmp_path, "fix", config=settings()) as v:
+    async with venue(tmp_path, "fix", config=settings(overlap_commit=overlaps)) as v:
         await check(v, power, seed, rounds)
-    assert lost
+    assert bool(lost) == overlaps
     assert len(power.crashed_at) >= min(POINTS, rounds // 3)
 
 
@@ -235,7 +242,7 @@ async def test_a_crash_at_any_point(tmp_path, monkeypatch, lost, seed, rounds):
 async def test_a_crash_at_any_point_on_postgres(tmp_path, monkeypatch, lost):
     power = PowerSwitch(monkeypatch, SessionStore)
     with postgres() as url:
-        async with venue(tmp_path, "fix", config=settings(database=url)) as v:
+        async with venue(tmp_path, "fix", config=overlapping(database=url)) as v:
             await check(v, power, 3, 12)
     assert not lost  # There, each request is stored first.
 
@@ -253,7 +260,7 @@ async def lose(v, power, fix, *requests):
 
 async def test_lost_requests_get_their_own_answers(tmp_path, monkeypatch):
     power = PowerSwitch(monkeypatch, BufferedStore)
-    async with venue(tmp_path, "fix", config=settings()) as v:
+    async with venue(tmp_path, "fix", config=overlapping()) as v:
         fix = await Trader(v.endpoints["fix"], await v.api_key("alice")).logon()
         for name in "ab":
             await fix.ask(ORDER + name, "150=0")
@@ -269,7 +276,7 @@ async def test_lost_requests_get_their_own_answers(tmp_path, monkeypatch):
 async def test_reports_do_not_wait_for_ever_for_a_resend(tmp_path, monkeypatch):
     monkeypatch.setattr(lost_requests, "RESEND_WAIT_S", 0.05)
     power = PowerSwitch(monkeypatch, BufferedStore)
-    async with venue(tmp_path, "fix", config=settings()) as v:
+    async with venue(tmp_path, "fix", config=overlapping()) as v:
         fix = await Trader(v.endpoints["fix"], await v.api_key("alice")).logon()
         await fix.ask(ORDER + "a", "150=0")
         await lose(v, power, fix, ORDER + "b")
@@ -282,9 +289,9 @@ async def test_reports_do_not_wait_for_ever_for_a_resend(tmp_path, monkeypatch):
         assert len(await v.client("alice").list_orders()) == 2
 
 
-async def test_before_edition_5_a_request_is_stored_first(tmp_path, monkeypatch):
+async def test_by_default_a_request_is_stored_first(tmp_path, monkeypatch):
     power = PowerSwitch(monkeypatch, BufferedStore)
-    async with venue(tmp_path, "fix", config=settings(), edition="0.4") as v:
+    async with venue(tmp_path, "fix", config=settings()) as v:
         fix = await Trader(v.endpoints["fix"], await v.api_key("alice")).logon()
         await fix.ask(ORDER + "a", "150=0")
         power.points_left = 1

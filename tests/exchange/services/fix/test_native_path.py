@@ -185,6 +185,7 @@ async def play(path, order_path, seed, steps, *, edition, start_s):
     chance, numbers, read = random.Random(seed), itertools.count(), []
     sessions = {name: settings for name, (_, settings) in SESSIONS.items()}
     config = {"fix": {"order_path": order_path, "sessions": sessions, "fsync": False}}
+    config["fix"]["overlap_commit"] = seed % 2 == 1
     path.mkdir()
     async with AsyncExitStack() as stack:
         patch = stack.enter_context(pytest.MonkeyPatch.context())
