@@ -95,7 +95,7 @@ class OrderShardServicer:
             self._retentions.add(asked.retention)
             if IN_USE not in self._store.marks:
                 await self._store.write(lambda db: self._store.save_mark(db, IN_USE, 1))
-                self._ctx.home.pause_reports(is_paused=False)
+            self._ctx.home.pause_reports(is_paused=False)
         if asked.catch_up:
             await self._follower.catch_up()
         seq, forks = self._follower.seq, self._ctx.home.forks

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
+from unittest import mock
 
 import msgspec
 import pytest
@@ -183,6 +185,29 @@ async def test_a_fork_takes_back_the_copys_side_of_a_move(tmp_path, symbol, targ
             await v.compare(ORDER_LIST)
             await v.compare(pb.ListFillsRequest(member="alice", symbol=symbol))
             await v.restart(HOME)
+
+
+async def test_a_copy_reports_its_position_after_a_first_call_that_was_canceled(tmp_path):
+    async with split_venue(tmp_path) as v:
+        await v.stop(HOME)
+        await v.start("s2")
+        ctx, servicer = v.context("s2"), v.shard_servicers["s2"]
+        asked = shard_reads.SyncRequest(retention=shard_reads.Retention(0, 0, 0))
+        request = pb.SyncOrderShardRequest(document=msgspec.msgpack.encode(asked))
+        save_mark, loop = ctx.stores[0].save_mark, asyncio.get_running_loop()
+
+        def save_and_cancel(*arguments):
+            save_mark(*arguments)
+            loop.call_soon_threadsafe(first.cancel)
+
+        with mock.patch.object(ctx.stores[0], "save_mark", save_and_cancel):
+            first = asyncio.create_task(servicer.SyncOrderShard(request, None))
+            await asyncio.wait([first])
+        assert first.cancelled()
+
+        await servicer.SyncOrderShard(request, None)
+
+        assert not ctx.home._reporter().is_paused  # noqa: SLF001
 
 
 async def test_a_copy_that_loses_its_store_after_pruning_says_what_is_missing(tmp_path):
