@@ -24,6 +24,7 @@ from exchange.services.orders.remote_shard import CopyUnavailable, RemoteShard
 from exchange.services.orders.retention import EXECUTED, UNFILLED
 from exchange.services.orders.shard_reads import Deletion, in_parts
 from exchange.services.runtime import Context
+from exchange.services.runtime.cold.objects import ColdUnavailable
 from exchange.services.runtime.state.store import Store
 
 
@@ -41,7 +42,7 @@ class VenueRetention:
             await asyncio.sleep(retention.PERIOD_S)
             try:
                 await self.purge(time.time_ns())
-            except CopyUnavailable as error:  # the watch of that shard raises the alarm
+            except (CopyUnavailable, ColdUnavailable) as error:  # they have their own alarms
                 self._ctx.log.info("expired orders stay until the next purge: %s", error.message)
 
     async def purge(self, now_ns: int) -> None:
@@ -65,7 +66,8 @@ class VenueRetention:
         for key, (first, *_) in orders.items():
             own = horizons[shard_number(key)]
             own[expired[key]] = max(own[expired[key]], first.ts_ns + 1)
-        for keys in ([row.id for row in rows if row.id not in expired], list(expired)):
+
+        async def delete_in_copies(keys: list[int]) -> None:
             for number, copy in copies.items():
                 since = horizons[number]
                 for part in in_parts([key for key in keys if shard_number(key) == number]):
@@ -77,4 +79,6 @@ class VenueRetention:
                 for kind, ts_ns in since.items():
                     retention.raise_horizon(db, number, kind, ts_ns)
 
+        await delete_in_copies([row.id for row in rows if row.id not in expired])
         await self._store.write(delete)
+        await delete_in_copies(list(expired))

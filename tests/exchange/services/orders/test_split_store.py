@@ -16,10 +16,11 @@ from exchange.api.v1.order_history_service_pb2_grpc import OrderShardServiceStub
 from exchange.model.store.namespaces import CONSUMERS
 from exchange.model.units import DAY_NS
 from exchange.node_api.servicers.runtime import runtime_servicer
-from exchange.services.orders import cold, coverage, remote_shard, service, shard_reads
+from exchange.services.orders import cold, coverage, remote_shard, retention, service, shard_reads
 from exchange.services.orders.schema import LINKS, MOVED, ORDERS
 from exchange.services.runtime.cluster import consumer
 from exchange.services.runtime.cold.mover import ColdMover
+from exchange.services.runtime.cold.objects import ColdUnavailable
 from exchange.services.runtime.lookups import timestamp
 from exchange.services.runtime.state.rebuild_request import rebuild_everywhere
 from exchange.services.runtime.state.store import STATE
@@ -208,6 +209,36 @@ async def test_a_copy_reports_its_position_after_a_first_call_that_was_canceled(
         await servicer.SyncOrderShard(request, None)
 
         assert not ctx.home._reporter().is_paused  # noqa: SLF001
+
+
+async def test_an_interrupted_purge_leaves_no_row_behind(tmp_path, monkeypatch):
+    delete = remote_shard.RemoteShard.delete
+
+    async def lose_the_answer(*arguments):
+        monkeypatch.setattr(remote_shard.RemoteShard, "delete", delete)
+        await delete(*arguments)
+        raise ColdUnavailable("no answer")
+
+    async with split_venue(tmp_path) as v:
+        await rest(v, "before")
+        await hand_over(v)
+        await v.rig.client("alice").cancel_order("before", symbol="XYZ")
+        await v.compare(ORDER_LIST)
+        later_ns = time.time_ns() + 1000 * DAY_NS
+        await v.shard_servicers["s2"].purge(later_ns)
+        monkeypatch.setattr(remote_shard.RemoteShard, "delete", lose_the_answer)
+        home = v.retentions[HOME]
+        with pytest.raises(ColdUnavailable):
+            await home.purge(later_ns)
+
+        await home.purge(later_ns)
+
+        for name in (HOME, "s2"):
+            assert b"before" not in b"".join(await stored(v, name, ORDERS.c.data))
+        monkeypatch.setattr(retention, "PERIOD_S", 0)
+        home.purge = mock.AsyncMock(side_effect=[ColdUnavailable("no answer"), EOFError])
+        with pytest.raises(EOFError):
+            await home.keep_purging()
 
 
 async def test_a_copy_that_loses_its_store_after_pruning_says_what_is_missing(tmp_path):
