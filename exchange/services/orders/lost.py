@@ -10,6 +10,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from exchange.api.v1 import order_history_service_pb2 as pb
+from exchange.model.store.shard_transfer import ID_BITS
 from exchange.model.store.shards import id_base, shard_number
 from exchange.services.orders import records, trades, undo
 from exchange.services.orders.catalog import ACCOUNT, INSTRUMENT, MEMBER, InstrumentCatalog
@@ -67,8 +68,12 @@ class LostTail:
             count += len(fills)
         return count
 
-    def take_orders(self) -> int:
-        """List and undo the changes of orders, and delete all other rows. Returns how many."""
+    def take_orders(self, held: int = (1 << ID_BITS) - 1) -> int:
+        """List and undo the changes of orders, and delete all other rows. Returns how many.
+
+        `held` is the store's position until now. Versions after it were imported from the shard's
+        copy, and stay until `forget_lost_versions` takes them back with their moves.
+        """
         db, shard, kept, count = self._db, self._shard, self._kept, 0
         first = PAGES.select().where(in_shard(PAGES.c.id, shard, kept)).order_by(PAGES.c.id)
         remaining: list[undo.Change] = []
@@ -84,7 +89,8 @@ class LostTail:
         if remaining:
             insert(db, PAGES, [(id_base(shard) + kept, self._fork_ns, undo.encode(remaining))])
         link(db, self._parcels)
-        db.execute(REFERENCE.delete().where(in_shard(REFERENCE.c.place, shard, kept)))
+        folded = REFERENCE.c.place.between(id_base(shard) + kept + 1, id_base(shard) + held)
+        db.execute(REFERENCE.delete().where(folded))
         return count
 
     def _restore(self, states: dict[int, StoredOrder | None]) -> int:

@@ -34,7 +34,7 @@ def rewind_orders(db: sa.Connection, rewind: Rewind, owner: int = 0) -> RewindRe
         )
         fills += tail.take_fills()
         if can_undo:
-            orders += tail.take_orders()
+            orders += tail.take_orders(rewind.held[shard].seq)
     listed = "`exctl order lost` lists"
     if can_undo:
         return RewindResult(f"{listed} the {orders} orders and {fills} fills affected", positions)

@@ -188,6 +188,21 @@ async def test_a_fork_takes_back_the_copys_side_of_a_move(tmp_path, symbol, targ
             await v.restart(HOME)
 
 
+async def test_a_fork_to_before_the_hand_over_takes_back_an_imported_move(tmp_path):
+    async with split_venue(tmp_path) as v:
+        await rest(v, "moved", "ABC")
+        point = v.rig.points()["s2"]
+        await hand_over(v)
+        await v.rig.admin.move_symbol("ABC", "s2")
+        await v.compare(ORDER_LIST)
+
+        await v.take_back("s2", point)
+
+        (page,) = await v.compare(ORDER_LIST)
+        assert [one.first_cl_ord_id for one in page.records] == ["moved"]
+        await v.compare(LOSSES)
+
+
 async def test_a_copy_reports_its_position_after_a_first_call_that_was_canceled(tmp_path):
     async with split_venue(tmp_path) as v:
         await v.stop(HOME)
