@@ -189,11 +189,13 @@ def shard_copies(venue: ProcessReports) -> Iterator[Finding]:
     splitting = {name for name in at_home & {*service_names()} if load_service(name).splits}
     for shard, listed in registries[1:]:
         if missing := sorted(splitting - {row.name for row in listed.services}):
+            has_store = any(load_service(name).stores_per_shard for name in missing)
+            names = " ".join([*missing, "backup"] if has_store else missing)
             yield Finding(
                 "services",
                 f"shard {shard} has no copy of {some_of(missing)}, which should do the work for "
                 "its orders in place of the home shard",
-                f"run `exchange service run {' '.join(missing)}` with the endpoints of {shard}, "
+                f"run `exchange service run {names}` with the endpoints of {shard}, "
                 "a data directory and database of its own, and an address in grpc_listen",
             )
 

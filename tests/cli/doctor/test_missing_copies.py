@@ -16,5 +16,5 @@ def test_it_says_how_to_add_a_copy_of_a_service_that_runs_at_home():
     (finding,) = shard_copies(ProcessReports({}, registries))
 
     assert "shard s3 has no copy of orders" in finding.problem
-    assert "`exchange service run orders` with the endpoints of s3" in finding.fix
+    assert "`exchange service run orders backup` with the endpoints of s3" in finding.fix
     assert not finding.serious
