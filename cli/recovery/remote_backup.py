@@ -22,6 +22,7 @@ from exchange.api.v1.runtime_service_pb2 import ListServicesRequest, ListService
 from exchange.client import ClientError
 from exchange.client.cluster_view import ClusterView
 from exchange.files import postgres
+from exchange.model.store.namespaces import SHARD_STORES
 from exchange.node.backup.layout import BackupError
 from exchange.node.backup.venue_layout import VenueBackup, is_outside
 from exchange.services.backup.named_files import named_files
@@ -78,7 +79,8 @@ class RemoteBackup(NamedTuple):
         listed = self.app.drive(lambda: self._services(_primary(view)))
         registered = {one.name for one in (*listed.services, *listed.absent)}
         done = {name for name in service_names() if not is_home and load_service(name).spans}
-        copies = {name: load_service(name) for name in done & registered}
+        in_use = set() if is_home else self.app.drive(lambda: self._shard_stores(_primary(view)))
+        copies = {name: load_service(name) for name in done & (registered | in_use)}
         done -= {name for name, one in copies.items() if one.stores_per_shard}
         skipped = done | STATELESS
         standing_by = set[str]()
@@ -110,7 +112,7 @@ class RemoteBackup(NamedTuple):
             active = (x for x in listed.services if x.name == name and x.state != "standby")
             if (count := len({directory_id(x.instance) for x in active})) > 1:
                 writer.leave_out(shard, f"{name}: all but one of its {count} copies; {ONE_COPY}")
-        known = {*(one.name for one in (*listed.services, *listed.absent)), *listed.consumers}
+        known = {*registered, *listed.consumers, *in_use}
         for name in sorted(known - done):
             if name not in STATELESS:
                 here = "has only its standby" if name in standing_by else "does not name it"
@@ -127,6 +129,11 @@ class RemoteBackup(NamedTuple):
         async with self.app.connection.client(endpoint=endpoint, routed=False) as client:
             listed: ListServicesResponse = await client.call(ListServicesRequest())
             return listed
+
+    async def _shard_stores(self, endpoint: str) -> set[str]:
+        """The services whose copy there has taken over. A stopped one may not be listed."""
+        async with self.app.connection.client(endpoint=endpoint, routed=False) as client:
+            return {record.key for record in await client.list_records(SHARD_STORES)}
 
     def _copy_log(self, view: ClusterView, target: Path) -> None:
         """A standby that is in sync has every committed entry, and spares the primary."""

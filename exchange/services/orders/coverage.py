@@ -15,6 +15,7 @@ import sqlalchemy as sa
 from exchange.cancellation import cancel_until_done
 from exchange.client import ClientError
 from exchange.client.errors import Fault
+from exchange.model.store.namespaces import SHARD_STORES
 from exchange.model.versions.rules_version import RULES_12
 from exchange.services.orders.catalog import InstrumentCatalog
 from exchange.services.orders.config import Config
@@ -50,6 +51,7 @@ class ShardCoverage:
         self.follower = ShardFollower(shard, store, catalog)
         self.remote = RemoteShard(ctx, shard, store, catalog)
         self.is_handed_over, self.is_reachable, self.obstacle = False, True, ""
+        self._must_hand_over = False
         self._has_cold_storage = "cold" in store.engine.get_execution_options()
 
     async def start(self) -> None:
@@ -90,13 +92,22 @@ class ShardCoverage:
             async with asyncio.timeout(POLL_S):
                 if await self._is_copy_ready():
                     return
-        following = self._ctx.spawn(self.follower.run())
+        following = self._ctx.spawn(self._follow())
         while True:
             await asyncio.sleep(POLL_S)
-            if await self._is_copy_ready():
+            if self._must_hand_over or await self._is_copy_ready():
                 break
         cancel_until_done(following)
         await asyncio.wait([following])
+
+    async def _follow(self) -> None:
+        """A store that began with a snapshot would hide the earlier rows of a copy in use."""
+        await self.follower.run(self._is_copy_in_use)
+        self._must_hand_over = True
+
+    async def _is_copy_in_use(self) -> bool:
+        await self.shard.sync()
+        return bool(self.shard.directory.records.version(SHARD_STORES, self._ctx.name))
 
     async def _is_copy_ready(self) -> bool:
         """Whether the copy is current, and has exact rows for all events after this store's."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
 from contextlib import aclosing, suppress
 from functools import partial
 
@@ -52,14 +53,20 @@ class ShardFollower:
     def _stored(self) -> Position:
         return self._store.positions[self.shard.number]
 
-    async def run(self) -> None:
-        """Follow the shard until cancelled."""
+    async def run(self, is_stored_elsewhere: Callable[[], Awaitable[bool]] | None = None) -> None:
+        """Follow the shard until cancelled.
+
+        If the first events are gone, an empty store begins with a snapshot. It returns instead if
+        the shard `is_stored_elsewhere`.
+        """
         self.shard.stored(self._stored)
         try:
             await self._follow()
         except SeqNotAvailableError as error:
             if self._stored.seq:
                 raise
+            if is_stored_elsewhere and await is_stored_elsewhere():
+                return
             await self._seed(error.oldest_seq)
             await self._follow()
 

@@ -74,6 +74,7 @@ async def _serve_shard(ctx: Context[Config], store: Store, catalog: InstrumentCa
     await ctx.serve_grpc(
         apis["OrderShardService"], servicer, apis["OrderHistoryService"], HomeOnlyServicer()
     )
+    ctx.spawn(servicer.keep_registered())
     ctx.spawn(servicer.keep_purging())
 
 

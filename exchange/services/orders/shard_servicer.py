@@ -11,8 +11,9 @@ import msgspec
 import sqlalchemy as sa
 
 from exchange.api.v1 import order_history_service_pb2 as pb
-from exchange.client import SeqNotAvailableError
+from exchange.client import ClientError, SeqNotAvailableError
 from exchange.errors import NotServing, invalid
+from exchange.model.store.namespaces import SHARD_STORES
 from exchange.rpc.call import Call
 from exchange.services.orders import records, retention
 from exchange.services.orders.catalog import InstrumentCatalog
@@ -38,6 +39,8 @@ from exchange.services.runtime.state.store import Store
 IN_USE = "in use"
 """The store's mark that a home copy has handed the shard over."""
 
+POLL_S, RETRY_S = 0.25, 10.0
+
 
 class OrderShardServicer:
     """Follows one shard, and serves its rows to the home copy through OrderShardService.
@@ -62,6 +65,18 @@ class OrderShardServicer:
             if IN_USE not in self._store.marks:  # no events were kept for it, and it has no reader
                 await self._store.move(_empty)
             raise
+
+    async def keep_registered(self) -> None:
+        """Keep a record in the shard's log while the store is in use, until cancelled."""
+        ctx = self._ctx
+        while True:
+            if IN_USE in self._store.marks and not ctx.records.version(SHARD_STORES, ctx.name):
+                try:
+                    await ctx.put_record(SHARD_STORES, ctx.name, b"")
+                except ClientError as error:
+                    ctx.log.warning("cannot record that the store is in use: %s", error.message)
+                    await asyncio.sleep(RETRY_S)
+            await asyncio.sleep(POLL_S)
 
     async def keep_purging(self) -> None:
         """Apply the retention until cancelled."""

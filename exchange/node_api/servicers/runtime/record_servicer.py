@@ -5,7 +5,7 @@ from __future__ import annotations
 from exchange.api.v1 import record_service_pb2 as pb
 from exchange.errors import invalid
 from exchange.model.batches.event_scan import kinds_of
-from exchange.model.store.namespaces import CONSUMERS, OUTBOX, REBUILDS
+from exchange.model.store.namespaces import CONSUMERS, OUTBOX, REBUILDS, SHARD_STORES
 from exchange.model.store.record_store import (
     ANY_VERSION,
     DeleteRecord,
@@ -89,7 +89,8 @@ class RecordServicer:
 
 def _check_namespace(namespace: str, call: Call) -> None:
     """Admins write the venue's own records. Those of services would let them bypass approvals."""
-    if namespace not in {"", CONSUMERS, REBUILDS} and not namespace.startswith("venue."):
+    is_for_admins = namespace in {"", CONSUMERS, REBUILDS, SHARD_STORES}
+    if not is_for_admins and not namespace.startswith("venue."):
         require(call.principal, Permission.SERVICE)
 
 

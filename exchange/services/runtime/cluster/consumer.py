@@ -6,7 +6,7 @@ import asyncio
 
 from exchange.client import AsyncClient, ClientError
 from exchange.feeds.refdata.records import Records
-from exchange.model.store.namespaces import CONSUMERS
+from exchange.model.store.namespaces import CONSUMERS, SHARD_STORES
 from exchange.services.runtime.cluster.connections import log
 
 PERIOD_S = 30.0
@@ -42,5 +42,9 @@ class PositionReporter:
 
 
 async def forget_consumer(client: AsyncClient, name: str) -> None:
-    """Release the events kept for a service. It registers again if it runs."""
+    """Release the events kept for a service, and its store. It registers again if it runs."""
+    if await client.get_record(SHARD_STORES, name):
+        await client.delete_record(SHARD_STORES, name)
+        if not await client.get_record(CONSUMERS, name):
+            return
     await client.delete_record(CONSUMERS, name)
