@@ -12,7 +12,7 @@ import sqlalchemy as sa
 
 from exchange.api.v1 import order_history_service_pb2 as pb
 from exchange.client import ClientError, SeqNotAvailableError
-from exchange.errors import NotServing, invalid
+from exchange.errors import NotServing, OperatorFault, invalid
 from exchange.model.store.namespaces import SHARD_STORES
 from exchange.rpc.call import Call
 from exchange.services.orders import records, retention
@@ -61,9 +61,15 @@ class OrderShardServicer:
         self._ctx.home.pause_reports(is_paused=IN_USE not in self._store.marks)
         try:
             await self._follower.run()
-        except SeqNotAvailableError:
-            if IN_USE not in self._store.marks:  # no events were kept for it, and it has no reader
-                await self._store.move(_empty)
+        except SeqNotAvailableError as error:
+            if IN_USE in self._store.marks:
+                raise OperatorFault(
+                    f"the order store ends at event {self._store.position.seq}, and the next ones "
+                    "are pruned. Put the nodes' archive back, or restore a newer backup of the "
+                    "store. Otherwise move the store aside and keep it: a new one begins with the "
+                    "open orders, and lacks the other rows since the hand-over"
+                ) from error
+            await self._store.move(_empty)  # no events were kept for it, and it has no reader
             raise
 
     async def keep_registered(self) -> None:

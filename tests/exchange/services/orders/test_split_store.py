@@ -318,6 +318,25 @@ async def test_a_backup_needs_a_stopped_copy_until_it_is_forgotten(tmp_path):
         assert not await lacks_the_copy("second")
 
 
+async def test_a_copy_from_a_backup_older_than_the_log_says_what_to_do(tmp_path):
+    async with split_venue(tmp_path) as v:
+        await hand_over(v)
+        await v.compare(FILLS)
+        await v.stop("s2")
+        for name in ("in-the-gap", "last"):
+            await rest(v, name)
+        await v.call(SPANNING, FILLS)
+        await v.prune("s2")
+
+        await v.start("s2")
+
+        error = await eventually(lambda: v.hosts["s2"].runners["orders"].error)
+        assert "move the store aside" in str(error)
+        await v.restart("s2", loses_store=True)
+        await eventually(lambda: "pruned" in v.context(HOME).alarms.get("gaps2", ""))
+        assert await sizes(v) == [1]
+
+
 async def test_rows_expire_by_the_home_copys_settings_in_every_store(tmp_path):
     async with split_venue(tmp_path, config={"orders": {"unfilled_days": 200}}) as v:
         await rest(v, "before")
