@@ -71,6 +71,26 @@ def test_outside_servers_reach_the_configurations(tmp_path):
 
 
 @pytest.mark.parametrize(
+    ("values", "has_copy"),
+    [
+        ("", True),
+        ("postgresql.url={home}", False),
+        ("servicesConfig.orders.database={home}", False),
+        ("servicesConfig.database={home}", False),
+        ("servicesConfig.orders.database=sqlite:////lockstep/data/orders.db", True),
+        ("postgresql.url={home},shards.s2.servicesConfig.orders.database={home}", False),
+        ("postgresql.url={home},shards.s2.servicesConfig.orders.database={home}2", True),
+        ("servicesConfig.database={home},shards.s2.servicesConfig.database={home}2", True),
+    ],
+)
+def test_a_shard_gets_a_copy_of_orders_only_if_that_can_take_over(values, has_copy):
+    flags = "--set-json", 'shards={"s2":{}}', "--set", values.format(home="postgresql://u@db/x")
+    maps = objects(render(*flags), "ConfigMap")
+    assert {"lockstep-orders", "lockstep-s2-audit"} <= maps.keys()
+    assert ("lockstep-s2-orders" in maps) == has_copy
+
+
+@pytest.mark.parametrize(
     ("flags", "third"),
     [
         ("", "n3"),

@@ -41,6 +41,16 @@ restore: {url: "", toTime: ""}
 {{- end }}
 {{- end }}
 
+{{/* Not empty if home's orders are in PostgreSQL and a shard has no such database of its own.
+Its copy of the service could then never take over. */}}
+{{- define "lockstep.lacksOrdersDatabase" }}
+{{- $postgresql := .root.Values.postgresql }}
+{{- $shared := has "orders" $postgresql.services | ternary $postgresql.url "" }}
+{{- $home := coalesce (dig "orders" "database" "" .home.servicesConfig) $shared .home.servicesConfig.database | default "" }}
+{{- $own := coalesce (dig "orders" "database" "" .own.servicesConfig) .own.servicesConfig.database | default "" }}
+{{- if and (hasPrefix "postgres" $home) (or (eq $own $home) (not (hasPrefix "postgres" $own))) }}true{{ end }}
+{{- end }}
+
 {{/* A Kubernetes quantity in bytes. */}}
 {{- define "lockstep.bytes" }}
 {{- $unit := regexFind "[A-Za-z]*$" (toString .) }}

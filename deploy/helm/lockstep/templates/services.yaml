@@ -1,10 +1,12 @@
-{{- range $shard, $own := include "lockstep.shards" . | fromJson }}
+{{- $shards := include "lockstep.shards" . | fromJson }}
+{{- range $shard, $own := $shards }}
 {{- $groups := merge (empty $.Values.shards | ternary dict (dict "mirror" $.Values.mirror)) $.Values.services }}
 {{- range $short, $group := $groups }}
 {{- $name := print $own.prefix $short }}
 {{- $run := list }}
 {{- range $group.run }}
-  {{- if or (not $own.prefix) (has . $.Values.perShardServices) }}{{ $run = append $run . }}{{ end }}
+  {{- $isUseless := and (eq . "orders") (include "lockstep.lacksOrdersDatabase" (dict "root" $ "own" $own "home" $shards.s1)) }}
+  {{- if or (not $own.prefix) (and (has . $.Values.perShardServices) (not $isUseless)) }}{{ $run = append $run . }}{{ end }}
 {{- end }}
 {{- $needs := dict "kafka" $.Values.kafka.brokers "consolidator" $own.servicesConfig.consolidator }}
 {{- if and $run (or (not (hasKey $needs $short)) (get $needs $short)) }}
