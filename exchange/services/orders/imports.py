@@ -7,6 +7,7 @@ of it grows with ordinary trading.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import cache, partial
 from typing import Any
 
 import msgspec
@@ -101,11 +102,12 @@ def forget_orders(db: sa.Connection, rows: Sequence[OrderRow]) -> None:
 
 def import_losses(
     db: sa.Connection, catalog: InstrumentCatalog, rows: Sequence[LostRow], is_lost: IsLost
-) -> None:
+) -> bool:
     """Add rows of a shard's list of losses that this store lacks. It may be repeated.
 
     If both stores had read an order, the shard's has its later state. Call it before the lost
-    moves are forgotten.
+    moves are forgotten. Returns False if an arrival was left out, because its departure is lost
+    too or not stored yet.
     """
     found = [(row, pb.LostActivity.FromString(row[-1])) for row in rows]
     since_ns = min(lost.fork_time.ToNanoseconds() for _, lost in found)
@@ -116,7 +118,9 @@ def import_losses(
         message = pb.LostActivity.FromString(one.message)
         own[one.item, message.fork_time.ToNanoseconds()] = one.ts_ns, message
     known = known_rows(db, {_order_id(lost) for _, lost in found})
+    departures, is_whole = cache(partial(_departures, db, is_lost)), True
     for (ts_ns, item, member, account, _), lost in found:
+        parcel = _take_parcel(lost)
         own_ns, earlier = own.get((item, lost.fork_time.ToNanoseconds()), (0, None))
         if (ts_ns, item) in taken or ts_ns < own_ns:
             continue
@@ -124,8 +128,35 @@ def import_losses(
             db.execute(LOST.delete().filter_by(ts_ns=own_ns, item=item))
             _continue(lost, earlier)
         elif not _complete(db, catalog, lost, known.get(_order_id(lost)), is_lost):
-            continue
+            departure = departures(parcel).get(lost.order.first_order_id) if parcel else None
+            if departure is None:
+                is_whole = False
+                continue
+            lost.order.order.entry_time.FromNanoseconds(departure.ts_ns)
+            lost.order.first_order_id = departure.first_order_id
+            _restore_to(catalog, lost, departure)
         insert(db, LOST, [(ts_ns, item, member, account, lost.SerializeToString())])
+    return is_whole
+
+
+def _take_parcel(lost: pb.LostActivity) -> str:
+    """Remove and return the parcel that `LostTail` has noted for a lost arrival."""
+    parcel = "" if lost.order.order.reject_reason else lost.order.text
+    if parcel:
+        lost.order.text = ""
+    return parcel
+
+
+def _departures(db: sa.Connection, is_lost: IsLost, parcel: str) -> dict[int, OrderRow]:
+    """The orders that left in a parcel and are not taken back, by their first order id."""
+    kept = (row for row in linked(db, left_in=parcel) if not is_lost(row.id, row.record.seq))
+    return {row.record.order.identity: row for row in kept}
+
+
+def _restore_to(catalog: InstrumentCatalog, lost: pb.LostActivity, departure: OrderRow) -> None:
+    order = lost.order.order
+    messages = MessageBuilder(catalog, lambda *_: (order.member, order.account))
+    lost.restored.CopyFrom(messages.order(departure, is_current=False))
 
 
 def _save_moved(db: sa.Connection, orders: Mapping[int, StoredOrder]) -> None:
@@ -182,8 +213,7 @@ def _complete(
         shown.first_order_id, shown.first_cl_ord_id = row.first_order_id, row.record.first_cl_ord_id
     if is_restored or not row.record.arrived_in:
         return True
-    messages = MessageBuilder(catalog, lambda *_: (order.member, order.account))
     for earlier in same_order(db, row, left_in=row.record.arrived_in):
         if not is_lost(earlier.id, earlier.record.seq):
-            lost.restored.CopyFrom(messages.order(earlier, is_current=False))
+            _restore_to(catalog, lost, earlier)
     return lost.HasField("restored")

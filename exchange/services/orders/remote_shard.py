@@ -61,7 +61,7 @@ class RemoteShard:
         self._ctx, self._shard, self._store, self._catalog = ctx, shard, store, catalog
         self.copy = ShardCopy(ctx.name, shard)
         self.state: CopyState | None = None
-        self._importing = asyncio.Lock()
+        self._importing, self._lacks_departures = asyncio.Lock(), False
         self._version_place = self._through_seq = self._lost_rows = self._snapshot_seq = 0
 
     @property
@@ -100,6 +100,13 @@ class RemoteShard:
         if failure := importing.result():
             raise failure
         return state
+
+    async def complete_losses(self) -> None:
+        """Import the lost arrivals whose departure was unknown. Catch up with all shards first."""
+        async with self._importing:
+            if self._lacks_departures:
+                await self._import_losses()
+                self._lacks_departures = False  # the remaining departures are lost too
 
     async def read(self, view: CopyView, read: ShardRead) -> Any:
         """The result of a lookup for a query. Raises OutdatedView."""
@@ -164,10 +171,11 @@ class RemoteShard:
 
     async def _import_losses(self) -> None:
         write = partial(imports.import_losses, catalog=self._catalog, is_lost=self._is_lost)
-        after = -1, 0
+        after, is_whole = (-1, 0), True
         while rows := (await self._read(reads.Losses(after)))[0]:
-            await self._store.write(partial(write, rows=rows))
+            is_whole &= await self._store.write(partial(write, rows=rows))
             after = rows[-1][:2]
+        self._lacks_departures = not is_whole
 
     async def _import_snapshot(self, progress: Progress) -> None:
         base, rows = self._shard.id_base, list[VersionRow]()

@@ -189,6 +189,8 @@ class OrderHistoryServicer:
         self, request: pb.ListLostActivityRequest, query: _Query
     ) -> pb.ListLostActivityResponse:
         await self._catch_up(query, self._followers)
+        for number in self._handed_over():
+            await self._shards[number].remote.complete_losses()
         call = query.call
         name(request.account, "account")
         member = name(request.member, "member") or call.principal.member

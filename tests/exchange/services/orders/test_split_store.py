@@ -337,6 +337,30 @@ async def test_a_copy_from_a_backup_older_than_the_log_says_what_to_do(tmp_path)
         assert await sizes(v) == [1]
 
 
+@pytest.mark.parametrize("source", ["s1", "s3"])
+async def test_an_arrival_that_is_lost_before_home_has_seen_it_is_listed(tmp_path, source):
+    async with split_venue(tmp_path, count=3 if source == "s3" else 2) as v:
+        await hand_over(v)
+        if source == "s3":
+            await v.start("s3")
+            await v.handed_over("s3")
+            await v.rig.admin.move_symbol("ABC", "s3")
+        await v.stop(HOME)
+        await rest(v, "moved", "ABC")
+        point = v.rig.points()["s2"]
+        await v.rig.admin.move_symbol("ABC", "s2")
+        await v.copy_caught_up("s2")
+        await v.call(SPANNING, ORDER_LIST)
+        home = v.hosts.pop(HOME)
+        await v.take_back("s2", point)
+        v.hosts[HOME] = home
+
+        for start in (v.start, v.restart):
+            await start(HOME)
+            (page,) = await v.compare(LOSSES)
+            assert [one.restored.order.cl_ord_id for one in page.rows] == ["moved"]
+
+
 async def test_rows_expire_by_the_home_copys_settings_in_every_store(tmp_path):
     async with split_venue(tmp_path, config={"orders": {"unfilled_days": 200}}) as v:
         await rest(v, "before")
