@@ -14,7 +14,7 @@ from exchange.model import event as e
 from exchange.model.batches.batch import EventBatch, is_session_checkpoint, raws_of, runs_of
 from exchange.model.batches.event_columns import rows
 from exchange.model.batches.event_scan import kinds_of
-from exchange.model.enums import AssetClass, CancelReason, Phase, Side
+from exchange.model.enums import AssetClass, CancelReason, InstrumentStatus, Phase, Side
 from exchange.model.layout import CodecError
 from exchange.model.market.corporate_action import InstrumentSplit
 from exchange.model.market.instrument import Instrument
@@ -154,6 +154,7 @@ class Monitor(Tracker):
         # Moved orders arrive in one batch with an InstrumentChanged, so never in the native fold.
         restated = rows(batches, e.Restated, "order.order_id", "reason")
         self._moved = {order_id for order_id, why in restated if why == CancelReason.MOVED}
+        self._departures = _departures(events)
         events.sort(key=itemgetter(0))
         handlers = {
             0: self._rare,
@@ -214,8 +215,9 @@ class Monitor(Tracker):
             kept = {name: getattr(old, name) for name in _TERMS}
             markets[old.instrument_id] = Market(**kept)
         elif (market := markets.get(event.instrument_id)) and event.phase in _CLOSING:
-            for finding in closing.on_close(self.limits, market, ts_ns):
-                self._raise(market, finding)
+            if (ts_ns, event.instrument_id) not in self._departures:
+                for finding in closing.on_close(self.limits, market, ts_ns):
+                    self._raise(market, finding)
             market.phase_seq = seq
 
     def _list(self, instrument: Instrument) -> None:
@@ -251,3 +253,13 @@ class Monitor(Tracker):
             if self.model:
                 evidence = [trader.largest, *since(trader.fills, start_ns)]
                 self._raise(market, outliers.finding(self.model, values, evidence))
+
+
+def _departures(events: Sequence[Any]) -> set[tuple[int, int]]:
+    """The time and id of each instrument that moves away. Its book closes, but not its day."""
+    changes = ((row[1], row[3]) for row in events if isinstance(row[3], e.InstrumentChanged))
+    return {
+        (ts_ns, change.instrument.instrument_id)
+        for ts_ns, change in changes
+        if change.instrument.status == InstrumentStatus.MOVED
+    }

@@ -71,6 +71,7 @@ class Tracker:
         self._alerts: list[Alert] = []
         self._forced: dict[int, str] = {}
         self._moved: set[int] = set()
+        self._departures: set[tuple[int, int]] = set()
         self._owners = BeneficialOwners(state, joins_members=limits.wash_same_member)
         self._relatives = RelatedTraders(state.markets, limits.underlyings)
 

@@ -198,6 +198,18 @@ async def test_a_moved_symbol_takes_its_baselines_to_the_other_copy(tmp_path, ol
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("moves", [True, False])
+async def test_a_move_is_no_close(tmp_path, moves):
+    async with split(tmp_path) as v:
+        await listed_on(v, "MOV", "s2")
+        episode = Episode(v, "MOV", 0)
+        for _ in range(4):
+            await episode.order("suspect", 1, episode.size(2, 3), 150)
+        await (v.admin.move_symbol("MOV", "s1") if moves else v.admin.close_session("MOV"))
+        assert await patterns(v) == ([] if moves else [("MOV", "marking_the_close")])
+
+
+@pytest.mark.slow
 async def test_detector_state_passes_to_the_copy_and_back(tmp_path, monkeypatch):
     """The first checkpoint is one that the home copy made itself, as in release 0.4.0."""
     async with split(tmp_path) as v:
