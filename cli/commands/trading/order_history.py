@@ -244,7 +244,7 @@ def lost(app: App, member: str | None, account: str) -> None:
     found = app.run(
         lambda client: client.lost_activity(member=member or "", account=account), member=member
     )
-    _show(app, "lost", found, _lost_cells)
+    _show(app, "lost orders or fills" if app.output.is_table else "lost", found, _lost_cells)
 
 
 def _lost_cells(row: LostActivity) -> dict[str, object]:
