@@ -12,7 +12,7 @@ from exchange.model.batches.batch import EventBatch
 from exchange.services.clearing import bookkeeper, timetable
 from exchange.services.clearing.accounts import interest
 from exchange.services.clearing.books.open_state import ClearingBooks
-from exchange.services.clearing.fold import fold
+from exchange.services.clearing.fold import fold_merged
 
 HOUR_NS = 3600 * 10**9
 
@@ -45,10 +45,10 @@ def _forgetting(part: str) -> Callable[..., None]:
     return load
 
 
-def _fold_at_newest_time(books: ClearingBooks, batches: Sequence[EventBatch], shard: int) -> None:
+def _fold_at_newest_time(books: ClearingBooks, merged: Sequence[tuple[int, EventBatch]]) -> None:
     if books.head.date:
-        timetable.advance(books, batches[-1].head.ts_ns)
-    fold(books, batches, shard)
+        timetable.advance(books, merged[-1][1].head.ts_ns)
+    fold_merged(books, merged)
 
 
 def _accrue_only_on_time(books: ClearingBooks) -> None:
@@ -81,7 +81,7 @@ MUTANTS = {
     "events-before-backlog": Mutant(
         "what fell due in an outage is booked before the trades that preceded it",
         bookkeeper,
-        "fold",
+        "fold_merged",
         _fold_at_newest_time,
         ("dividends",),
     ),

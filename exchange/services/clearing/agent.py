@@ -306,7 +306,10 @@ class ClearingAgent:
 
 
 def _debt_alarms(insolvent: Callable[[ClearingBooks], str], books: ClearingBooks) -> dict[str, str]:
-    return debt_alarms(books) | {"insolvent": insolvent(books)}
+    return {
+        **debt_alarms(books),
+        "insolvent": insolvent(books),
+    }
 
 
 def _work(books: ClearingBooks) -> _PendingWork:
