@@ -228,7 +228,17 @@ class AuditRecorder:
             self._position = position
             await self._added(1)
 
+    async def _wait_for_missed_events(self) -> None:
+        """They precede the access records of this run. A long backlog does not hold those up."""
+        seq = self._ctx.home.heard_seq
+        with suppress(TimeoutError):
+            async with asyncio.timeout(FRESH_S):
+                while self._position.seq < seq:
+                    self._advanced.clear()
+                    await self._advanced.wait()
+
     async def _follow_access(self) -> None:
+        await self._wait_for_missed_events()
         cursors = self._cursors
         async for message in self._ctx.access_messages(cursors):
             page, numbers, overflowed = message.packed, numbers_in(message.packed), 0
