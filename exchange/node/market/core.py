@@ -210,7 +210,6 @@ class MarketCore:
         self._totals = DeferredTotals(self._ledger, self._statistics, self._latencies, on_fault)
         self.traces: EntryTraces | None = None
         self.on_batch: Callable[[EventBatch], None] | None = None
-        self.is_batch_awaited: Callable[[], bool] = bool
         self._busy_poll = BusyPoll(parts.busy_poll_us) if parts.busy_poll_us else None
         self._inbox = CallbackQueue()
         self._set_up_admission(parts)
@@ -238,6 +237,7 @@ class MarketCore:
         self.commands_by_path = {"native": 0, "python": 0}
         self._native_ts_ns = 0
         self._readers_review: asyncio.TimerHandle | None = None
+        self.is_batch_awaited: Callable[[], bool] = bool
         self._why_python_only = parts.why_python_only
         self.native = native = None if parts.why_python_only else self._native_path(parts)
         charge = native.market.charge if native else None
