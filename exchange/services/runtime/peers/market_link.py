@@ -26,7 +26,7 @@ from exchange.model.batches.batch import EventBatch, having, kinds_in
 from exchange.model.batches.event_columns import rows
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.batches.excerpt import By, Print, excerpts
-from exchange.model.enums import InstrumentStatus
+from exchange.model.enums import InstrumentStatus, Side
 from exchange.model.event import Event, InstrumentChanged, LevelChanged, PhaseChanged
 from exchange.rpc.market_data.live_reader import HEARTBEAT_S
 from exchange.rpc.translate.api_enum import api_enum
@@ -55,13 +55,19 @@ Reopen = Callable[[int], Any]
 """Opens the gRPC call from a sequence number on."""
 
 
+def _level_order(level: tuple[int, int]) -> tuple[bool, int]:
+    """As the node lists a message's levels: bids before asks, best first."""
+    side, price = level
+    return (False, -price) if side == Side.BUY else (True, price)
+
+
 class _Tap:
     """What a link has had for one stream.
 
     Attributes:
         after_seq: it has everything after this event; None while there is no link.
         is_ending: nothing follows what waits, because the symbol has moved.
-        phase: the instrument's newest phase, after the event at which it was seen.
+        phase: the event at which the instrument's newest phase was seen, and that phase.
     """
 
     def __init__(self, symbol: str, *, is_book: bool) -> None:
@@ -97,7 +103,8 @@ class _Tap:
             phase=api_enum(self.phase[1]), conflated=self.is_conflated
         )
         levels, self.levels, self.is_conflated = self.levels, {}, False
-        for (side, price), (level_seq, qty, order_count) in levels.items():
+        for side, price in sorted(levels, key=_level_order):
+            level_seq, qty, order_count = levels[side, price]
             if level_seq > seq:
                 message.updates.add(
                     side=api_enum(side), price=price, qty=qty, order_count=order_count

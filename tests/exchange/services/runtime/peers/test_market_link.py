@@ -99,6 +99,21 @@ async def test_streams_equal_those_of_the_node_whatever_ends_the_link(
     assert min(from_link[False], from_link[True]) > 5
 
 
+async def test_levels_come_in_the_order_of_the_node(tmp_path):
+    async with venue(tmp_path, gateway=Service(idle)) as v:
+        link = market_link._ShardLink(v.context("gateway"), v.context("gateway").home)  # noqa: SLF001
+        tap = market_link._Tap("ABC", is_book=True)  # noqa: SLF001
+        link.add(tap)
+        await eventually(lambda: tap.after_seq is not None)
+        for side, price in (("sell", "102"), ("buy", "98"), ("sell", "101"), ("buy", "99")):
+            await v.client("alice").submit_order("ABC", side, 1, price)
+        await eventually(lambda: len(tap.levels) == 4)
+
+        prices = [update.price // 10**9 for update in tap.take(0, link.shard.directory).updates]
+
+        assert prices == [99, 98, 101, 102]
+
+
 async def test_a_link_is_open_only_while_a_stream_is(tmp_path, monkeypatch):
     monkeypatch.setattr(market_link, "UNUSED_S", 0.01)
     async with venue(tmp_path, gateway=Service(idle)) as v:
