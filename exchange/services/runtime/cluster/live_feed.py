@@ -114,9 +114,11 @@ class LiveFeed:
         link.call.add_done_callback(lambda _: self.hurry())
         with self.source(reader, link.wire.fileno()) as source, self._linked(source, cursor):
             end_reason, paged_s, overdue_seq = "", time.monotonic(), 0
+            is_silent = False
             while not end_reason:
                 waiters, self._is_hurried = list(self._waiters), False
-                if why_leave := _why_leave(cluster, link, prefer):
+                why_leave = "it is silent" if is_silent else _why_leave(cluster, link, prefer)
+                if why_leave:
                     source.stop()
                 raws, has_more, end_reason = source.read()
                 end_reason = end_reason or why_leave
@@ -125,15 +127,14 @@ class LiveFeed:
                     head = EventBatch(raws[-1]).head
                     cursor.position, overdue_seq = Position(head.last_seq, head.ts_ns), 0
                 elif is_quiet:
-                    if cursor.position.seq < overdue_seq:
-                        end_reason = "it is silent"
+                    is_silent = cursor.position.seq < overdue_seq
                     overdue_seq = cluster.latest.last_seq
                 if raws or is_quiet:
                     yield Page(list(map(EventBatch, raws)), cursor.position)
                     paged_s = time.monotonic()
                 for waiter in () if has_more else waiters:
                     waiter.set()
-                if has_more or end_reason or self._is_hurried:
+                if has_more or end_reason or is_silent or self._is_hurried:
                     await asyncio.sleep(0)
                 elif raws and (pause_s := self._linger_s()):
                     await self._wait(source.fd, pause_s, wants_input=source.interrupts)

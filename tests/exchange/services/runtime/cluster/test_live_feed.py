@@ -7,7 +7,7 @@ import asyncio
 import random
 import socket
 from collections import Counter
-from contextlib import ExitStack, aclosing
+from contextlib import ExitStack, aclosing, contextmanager
 
 import pytest
 from grpc.aio import AioRpcError
@@ -95,6 +95,35 @@ async def test_a_reader_that_pauses_catches_up_on_request(tmp_path):
             return len(reader.raws) == len(expected)
 
         await eventually(has_all)
+
+
+async def test_a_silent_link_is_left_only_after_its_source_has_stopped(tmp_path, monkeypatch):
+    """Else ITCH's relay could send late batches that the gRPC stream then repeats."""
+    monkeypatch.setattr(live_feed, "IDLE_S", 0.01)
+    reader, calls_by_link = Reader(), []
+
+    @contextmanager
+    def silent_source(_reader, _fd):
+        calls = []
+
+        def read():
+            calls.append("read")
+            return [], False, ""
+
+        idle, peer = socket.socketpair()
+        with idle, peer:
+            yield live_feed.LinkSource(read, idle.fileno(), stop=lambda: calls.append("stop"))
+        calls_by_link.append(calls)
+
+    async def has_left_a_link():
+        await v.admin.put_record("test", "poke", b"")
+        return calls_by_link
+
+    monkeypatch.setattr(reader.feed, "source", silent_source)
+    async with venue(tmp_path, reader=reader.service, demo=False) as v:
+        await reader.link(v.admin)
+        await eventually(has_left_a_link)
+        assert calls_by_link[0][-2:] == ["stop", "read"]
 
 
 async def test_a_closed_port_gives_a_notice_and_the_events_come_by_grpc(tmp_path, monkeypatch):
