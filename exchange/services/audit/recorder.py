@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
@@ -115,12 +115,16 @@ class AuditRecorder:
                 async with asyncio.timeout(FRESH_S):
                     seq = await self._ctx.home.hurry()
                     ends = await self._ctx.unread_access_logs(self._cursors)
-                    while self._position.seq < seq or any(
-                        self._cursors.get(log_id, 0) < end for log_id, end in ends.items()
-                    ):
-                        self._advanced.clear()
-                        await self._advanced.wait()
+                    await self._reach(seq, ends)
         await self.flush()
+
+    async def _reach(self, seq: int, access_ends: Mapping[str, int]) -> None:
+        """Wait until the events have been read up to `seq`, and each access log up to its end."""
+        while self._position.seq < seq or any(
+            self._cursors.get(log_id, 0) < end for log_id, end in access_ends.items()
+        ):
+            self._advanced.clear()
+            await self._advanced.wait()
 
     async def flush(self) -> None:
         """Store the waiting records."""
@@ -228,17 +232,11 @@ class AuditRecorder:
             self._position = position
             await self._added(1)
 
-    async def _wait_for_missed_events(self) -> None:
-        """They precede the access records of this run. A long backlog does not hold those up."""
-        seq = self._ctx.home.heard_seq
+    async def _follow_access(self) -> None:
+        # Events that were missed during a stop go first, unless reading them takes too long.
         with suppress(TimeoutError):
             async with asyncio.timeout(FRESH_S):
-                while self._position.seq < seq:
-                    self._advanced.clear()
-                    await self._advanced.wait()
-
-    async def _follow_access(self) -> None:
-        await self._wait_for_missed_events()
+                await self._reach(self._ctx.home.heard_seq, {})
         cursors = self._cursors
         async for message in self._ctx.access_messages(cursors):
             page, numbers, overflowed = message.packed, numbers_in(message.packed), 0

@@ -16,10 +16,11 @@ from exchange.rpc.access import access_log
 from exchange.services.audit import integrity, recorder
 from exchange.services.audit.blocks import AuditBlock
 from exchange.services.audit.search import KINDS, AuditSearch
+from exchange.services.runtime import Context, Shard
 from exchange.services.runtime.access import access_events
 from tests.exchange.services.audit.rig import audit_records, exctl, trade
 from tests.service_rig import refusal, venue
-from tests.waiting import eventually
+from tests.waiting import TIMEOUT_S, eventually
 
 
 @pytest.fixture
@@ -84,6 +85,41 @@ async def test_restarts_and_paging_lose_and_repeat_nothing(v, monkeypatch):
     for step in (1, -1):
         paged = await audit_records(v.admin, kinds=events, page_size=3, newest_first=step < 0)
         assert paged[::step][: len(records)] == records
+
+
+async def test_missed_events_precede_the_access_records_of_a_new_run(v, monkeypatch):
+    """The events lose the race: if the access log is read already, they wait until it is stored."""
+    read_events, read_access = Shard.events, Context.access_messages
+    reads_access, is_refusal_stored = asyncio.Event(), asyncio.Event()
+
+    def access_messages(ctx, after):
+        reads_access.set()
+        return read_access(ctx, after)
+
+    async def late_events(shard, *arguments, **options):
+        await asyncio.sleep(0)  # the recorder's other tasks start
+        if reads_access.is_set():
+            await is_refusal_stored.wait()
+        async for page in read_events(shard, *arguments, **options):
+            yield page
+
+    home = v.context("audit").home
+    await v.stop("audit")
+    await trade(v)
+    assert await refusal(v.client(token="wrong").list_members())
+    last_seq = (await v.admin.status()).last_seq
+    await eventually(lambda: home.heard_seq >= last_seq)
+    monkeypatch.setattr(recorder, "FRESH_S", TIMEOUT_S)
+    monkeypatch.setattr(recorder.AuditRecorder, "catch_up", recorder.AuditRecorder.flush)
+    monkeypatch.setattr(Shard, "events", late_events)
+    monkeypatch.setattr(Context, "access_messages", access_messages)
+    await v.restart("audit")
+    await eventually(lambda: audit_records(v.admin, kinds=["refusal"]))
+    is_refusal_stored.set()
+    await v.caught_up()
+
+    records = await audit_records(v.admin, kinds=["trade", "refusal"])
+    assert [record.kind for record in records] == ["trade"] * 4 + ["refusal"]
 
 
 async def test_a_search_waits_for_origins_that_arrive_after_their_events(v, monkeypatch):
