@@ -18,7 +18,7 @@ from exchange.client import ClientError, SeqNotAvailableError
 from exchange.client.transport.backoff import Backoff
 from exchange.model.versions.stored_format import Unreadable
 from exchange.services.runtime import Context, Position, Shard
-from exchange.services.runtime.peers.shard_copies import ShardCopy
+from exchange.services.runtime.peers.shard_copies import CopyOutOfReach, ShardCopy
 from exchange.services.runtime.state.store import Store
 from exchange.services.surveillance.detection.outliers import OutlierModel
 from exchange.services.surveillance.monitoring.monitor import Monitor
@@ -144,12 +144,14 @@ class ShardCoverage:
     async def _greet_copy(self) -> bool:
         """Open a session with one of the shard's running copies. Returns whether any failed."""
         try:
-            listed = await self._copy.statuses()
+            endpoints = await self._copy.endpoints()
+        except CopyOutOfReach as error:
+            await self._note_failure(error)
+            return True
         except ClientError as error:
             self._ctx.log.info("cannot list the services of %s: %s", self.shard.name, error)
             return False
-        running = [x.endpoints["grpc"] for x in listed if x.state == "running" and x.endpoints]
-        for endpoint in running:
+        for endpoint in endpoints:
             remote = RemoteWatch(self.shard, endpoint)
             try:
                 await remote.greet(Hello(__version__, self.shard.cluster_id))
@@ -161,9 +163,9 @@ class ShardCoverage:
             finally:
                 if self._offered is not remote:
                     remote.close()
-        return bool(running)
+        return bool(endpoints)
 
-    async def _note_failure(self, error: CopyFailed) -> None:
+    async def _note_failure(self, error: CopyFailed | CopyOutOfReach) -> None:
         self._ctx.log.warning("the home copy watches shard %s: %s", self.shard.name, error)
         self._failures += 1
         if self._failures >= FAILURES_NOTICED and self._notice not in self._ctx.notices.current():

@@ -15,6 +15,10 @@ from exchange.services.runtime.shard import Shard
 FRESH_S = 1.0
 
 
+class CopyOutOfReach(UnavailableError):
+    """A shard's copy of a service runs, but listens only on the loopback of another host."""
+
+
 class ShardCopy:
     """The copy of a service on one further shard, with its standbys. Methods raise ClientError.
 
@@ -40,21 +44,33 @@ class ShardCopy:
         """Whether the shard lists a copy, in any state."""
         return bool(await self.statuses())
 
+    async def endpoints(self) -> list[str]:
+        """The gRPC endpoints of the running copies; none if no copy runs.
+
+        Raises CopyOutOfReach if some run, but none has an address that works from this host.
+        """
+        listed = await self.statuses()
+        endpoints = self._endpoints()
+        if not endpoints and any(one.state == "running" for one in listed):
+            state = f"out of reach; give it an address in grpc_listen.{self._service}"
+            raise CopyOutOfReach(self._fault(state))
+        return endpoints
+
     async def api(self, stub: type) -> Api:
         """The RPCs of a generated stub class, called with the service's own rights.
 
         Raises UnavailableError SERVICE_NOT_RUNNING unless a copy serves.
         """
-        listed = await self.statuses()
-        if not (endpoints := self._endpoints()):
-            state = listed[0].state if listed else "not running"
-            if any(one.state == "running" for one in listed):
-                state = f"out of reach; give it an address in grpc_listen.{self._service}"
-            message = f"the {self._service} service of shard {self._shard.name} is {state}"
-            raise UnavailableError(Fault("UNAVAILABLE", SERVICE_NOT_RUNNING, message))
+        if not (endpoints := await self.endpoints()):
+            state = self._listed[0].state if self._listed else "not running"
+            raise UnavailableError(self._fault(state))
         client = self._shard.client.redirected(endpoints, self._service)
         client.probes_services = True
         return client.api(stub)
+
+    def _fault(self, state: str) -> Fault:
+        message = f"the {self._service} service of shard {self._shard.name} is {state}"
+        return Fault("UNAVAILABLE", SERVICE_NOT_RUNNING, message)
 
     def _endpoints(self) -> list[str]:
         """A loopback address of another host would lead to some other process here."""

@@ -16,6 +16,7 @@ from exchange.api.v1 import surveillance_service_pb2 as pb
 from exchange.api.v1.surveillance_service_pb2_grpc import ShardSurveillanceServiceStub
 from exchange.errors import OperatorFault
 from exchange.services.runtime.cluster import consumer
+from exchange.services.runtime.peers import shard_copies
 from exchange.services.runtime.state.rebuild_request import rebuild_service
 from exchange.services.surveillance import (
     coverage,
@@ -302,6 +303,17 @@ async def test_the_home_copy_covers_for_a_copy_that_is_silent_or_of_another_rele
             assert await patterns(v) == [("OWN", "wash_trade")]
         await handed_over(v)
         assert not v.context(NAME).notices.current()
+
+
+async def test_the_loopback_address_of_another_host_is_not_dialed(tmp_path, monkeypatch):
+    monkeypatch.setattr(shard_copies, "this_host", lambda: "another-host")
+    async with sharded(tmp_path, NAME, demo=False) as v:
+        await v.shards["s2"].start_services(NAME, config={"data_dir": "services-s2"})
+
+        (notice,) = await eventually(v.context(NAME).notices.current)
+
+        assert "the home copy watches shard s2" in notice
+        assert v.context(NAME).shards[1].seq is not None
 
 
 @pytest.mark.slow
