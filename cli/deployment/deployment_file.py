@@ -9,10 +9,10 @@ import msgspec
 import tomli_w
 
 from cli.security.pki import DNS_NAME
-from exchange.config.address import is_ip_address
 from exchange.errors import OperatorFault
 from exchange.files.documents import load
 from exchange.files.text import replace_text
+from exchange.model.notation.ip_addresses import is_ip_address
 
 DEPLOYMENT_FILE = "deployment.toml"
 INSTALLED_FILE = "installed.toml"

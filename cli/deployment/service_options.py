@@ -16,9 +16,10 @@ from cli.deployment.monitoring_files import write_monitoring
 from cli.deployment.object_store import ObjectStore
 from cli.deployment.service_files import write_services
 from cli.deployment.venue_template import write_venue_file
-from exchange.config.address import is_ip_address, is_loopback
+from exchange.config.address import is_loopback
 from exchange.config.cluster_config import ClusterNode
 from exchange.errors import OperatorFault
+from exchange.model.notation.ip_addresses import is_ip_address
 
 
 @dataclass(frozen=True, kw_only=True)

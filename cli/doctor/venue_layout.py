@@ -13,8 +13,9 @@ from exchange.api.v1.cluster_service_pb2 import ON_SINGLE_COPY_PAUSE
 from exchange.api.v1.runtime_service_pb2 import DataPlace
 from exchange.client.cluster_view import DOWN, ClusterView
 from exchange.client.messages import NodeStatus
-from exchange.config.address import is_ip_address, is_loopback
+from exchange.config.address import is_loopback
 from exchange.config.cluster_config import VOTER_KINDS
+from exchange.model.notation.ip_addresses import is_ip_address
 
 BACKUP_AGENT = "backup"
 """Nothing that customers use depends on this service."""

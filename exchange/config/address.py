@@ -6,6 +6,7 @@ import ipaddress
 import re
 
 from exchange.errors import OperatorFault
+from exchange.model.notation.ip_addresses import is_ip_address
 
 PORT_MAX = 65_535
 
@@ -44,19 +45,8 @@ def join_address(host: str, port: int) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def is_ip_address(host: str) -> bool:
-    try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        return False
-    return True
-
-
 def is_loopback(host: str) -> bool:
     """Whether `host` can be reached from this machine only."""
     if host == "localhost":
         return True
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return False
+    return is_ip_address(host) and ipaddress.ip_address(host).is_loopback

@@ -71,7 +71,7 @@ async def _survey(client: AsyncClient) -> list[dict[str, Any]]:
             view = client.pinned(row.name)
             listed = {one.symbol for one in await view.list_instruments()}
             symbols = [one for one in listed if client.shard_directory.owner(one) == row.name]
-            if row.number and await _awaits_mirror(view):
+            if row.number and await _is_known_stale(view):
                 state, problem = "behind", "members can only cancel until the mirror has updated it"
         except ClientError as error:
             state, problem = "down", error.message
@@ -94,13 +94,12 @@ async def _survey(client: AsyncClient) -> list[dict[str, Any]]:
     return rows
 
 
-async def _awaits_mirror(view: AsyncClient) -> bool:
+async def _is_known_stale(view: AsyncClient) -> bool:
+    from cli.inspection.stale_shard import awaits_mirror
     from exchange.client import PermissionDeniedError
-    from exchange.model.store.namespaces import STALE
-    from exchange.model.store.shards import STALE_KEY
 
     try:
-        return await view.get_record(STALE, STALE_KEY) is not None
+        return await awaits_mirror(view)
     except PermissionDeniedError:  # listing shards needs no permission to read records
         return False
 

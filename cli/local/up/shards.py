@@ -316,16 +316,15 @@ async def _wait_until_caught_up(client: AsyncClient, shard_names: list[str]) -> 
 
     A shard that is slow or fails does not hold up the start: it raises an alarm of its own.
     """
+    from cli.inspection.stale_shard import awaits_mirror
     from exchange.client import ClientError
-    from exchange.model.store.namespaces import STALE
-    from exchange.model.store.shards import STALE_KEY
 
     with suppress(TimeoutError):
         async with asyncio.timeout(_CATCH_UP_S):
             for name in shard_names:
                 with suppress(ClientError):
                     shard = await client.shard(name)
-                    while await shard.get_record(STALE, STALE_KEY):  # noqa: ASYNC110 - remote state
+                    while await awaits_mirror(shard):  # noqa: ASYNC110 - remote state
                         await asyncio.sleep(WATCH_S)
 
 

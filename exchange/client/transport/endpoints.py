@@ -17,6 +17,7 @@ from typing import Any
 import grpc
 
 from exchange.client.errors import Fault, UnavailableError
+from exchange.model.notation.ip_addresses import is_ip_address
 
 ORDER_SERVICE = "exchange.api.v1.OrderService"
 """Served by the primary only."""
@@ -74,7 +75,7 @@ def parse_endpoints(endpoints: str | Sequence[str]) -> tuple[str, ...]:
     found: list[str] = []
     for part in (part.strip() for part in parts):
         host, colon, port = part.rpartition(":")
-        is_host = host and "/" not in host and (":" not in host or _is_ip(host.strip("[]")))
+        is_host = host and "/" not in host and (":" not in host or is_ip_address(host.strip("[]")))
         if not (colon and is_host and port.isdecimal() and 0 < int(port) <= PORT_MAX):
             raise ValueError(f"endpoint {part!r} is not HOST:PORT, for example 127.0.0.1:7001")
         if part not in found:
@@ -86,7 +87,7 @@ def first_outside(endpoints: Sequence[str]) -> str:
     """Return the first endpoint that is not a loopback address, or ""."""
     for endpoint in endpoints:
         host = _split(endpoint)[0]
-        if not (_is_ip(host) and ipaddress.ip_address(host).is_loopback):
+        if not (is_ip_address(host) and ipaddress.ip_address(host).is_loopback):
             return endpoint
     return ""
 
@@ -98,7 +99,7 @@ def target_of(endpoints: Sequence[str]) -> str:
     is left to gRPC. Raises UnavailableError if none resolves, ValueError for IPv4 beside IPv6.
     """
     pairs = [_split(endpoint) for endpoint in endpoints]
-    if len(pairs) == 1 and not _is_ip(pairs[0][0]):
+    if len(pairs) == 1 and not is_ip_address(pairs[0][0]):
         return f"dns:///{pairs[0][0]}:{pairs[0][1]}"
     addresses = [(address, port) for host, port in pairs if (address := _resolved(host))]
     if not addresses:
@@ -114,7 +115,9 @@ def target_of(endpoints: Sequence[str]) -> str:
 
 def needs_resolving(endpoints: Sequence[str]) -> bool:
     """Whether `target_of` looks up host names."""
-    return len(endpoints) > 1 and not all(_is_ip(host) for host, _ in addresses_of(endpoints))
+    return len(endpoints) > 1 and not all(
+        is_ip_address(host) for host, _ in addresses_of(endpoints)
+    )
 
 
 def addresses_of(endpoints: Sequence[str]) -> list[tuple[str, int]]:
@@ -163,7 +166,7 @@ def open_channel(
     if tls is None:
         return api.insecure_channel(target, options=options)
     name = (authority_of or endpoints)[0].rpartition(":")[0]
-    is_named = len(endpoints) > 1 or not _is_ip(name.strip("[]"))
+    is_named = len(endpoints) > 1 or not is_ip_address(name.strip("[]"))
     if authority_of or (target.startswith("ip") and is_named):
         # A channel checks one name, although its target may be a list: see server_names.py.
         options.append(("grpc.default_authority", name))
@@ -187,16 +190,8 @@ def _split(endpoint: str) -> tuple[str, int]:
     return "127.0.0.1" if host == "localhost" else host, int(port)
 
 
-def _is_ip(host: str) -> bool:
-    try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        return False
-    return True
-
-
 def _resolved(host: str) -> str:
-    if _is_ip(host):
+    if is_ip_address(host):
         return host
     try:
         found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
