@@ -15,6 +15,9 @@ EXIT_REFUSED = 1
 EXIT_MISCONFIGURED = 2
 """The units do not restart after it."""
 
+ALARM, MISCONFIGURED = "alarm on service ", "misconfigured service "
+"""Prefixes of the services' start-up lines, by which `exchange up` finds their problems."""
+
 _OF_SETTINGS = frozenset(
     {errno.ENOENT, errno.ENOTDIR, errno.EISDIR, errno.EACCES, errno.EPERM, errno.EROFS}
 )

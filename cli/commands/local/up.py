@@ -20,7 +20,7 @@ from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, RunningExchange
 from cli.local.own_clients import TOKEN
 from cli.local.paper_venue import PaperVenue
 from cli.local.ports import FREE_PORTS_FILE
-from cli.local.up.service_process import services_notice
+from cli.local.up.service_process import retry_services, services_notice
 from cli.local.up.start_notices import (
     describe_single_demo,
     warn_of_other_context,
@@ -114,6 +114,9 @@ def up_command(
     with trading open. It serves until Ctrl-C. If an exchange already runs on the data directory,
     this prints its endpoint, restarts its stopped nodes and exits with 0.
 
+    If a service cannot start, the market runs without it, and the error goes to stderr. From
+    edition 0.5, --detach and a repeated `exchange up` then exit with 5.
+
     \b
     Examples:
       exchange up --edition 0.5
@@ -198,11 +201,13 @@ class _UpOptions:
 
 def _start_in_background(options: _UpOptions) -> int:
     from cli.local.up.detached import detach
+    from cli.local.up.service_errors import service_errors
 
     exit_status = detach(options.data, options.arguments(), is_new=options.is_new)
-    if exit_status == exit_codes.OK:
-        _report_started(options.data, options.shards, single=options.single)
-    return exit_status
+    if exit_status != exit_codes.OK:
+        return exit_status
+    _report_started(options.data, options.shards, single=options.single)
+    return _report_errors(options.data, service_errors(options.data))
 
 
 def _run_in_this_process(options: _UpOptions, log: Path | None) -> int:
@@ -251,21 +256,35 @@ def _port_of(data: Path, port: int) -> int:
 def _report_running(
     data: Path, exchange: RunningExchange, edition: str | None, *, auth: bool
 ) -> int:
-    """Describe the exchange that already runs, and start its stopped nodes."""
+    """Describe the exchange that already runs, and start its stopped nodes and services."""
+    from cli.local.up.service_errors import service_errors
+
     if auth and not has_auth(data):
         raise click.ClickException(f"{data} runs without authentication; `exchange down` it first")
     endpoint = exchange.endpoint or "not serving yet"
     click.echo(f"already running: {endpoint} (pid {exchange.pid}, data {data})")
-    click.echo(services_notice(data, is_starting=False), nl=False)
     if not exchange.endpoint:
         return exit_codes.OK
     exit_status = _start_stopped(data)
+    errors = service_errors(data, retry_services)
+    click.echo(services_notice(data, is_starting=False), nl=False)
     if edition:
         notice = asyncio.run(
             settle_edition(exchange.endpoint, edition, local_token(data), is_starting=False)
         )
         click.echo(notice)
-    return exit_status
+    services_status = _report_errors(data, errors)
+    return exit_status or services_status
+
+
+def _report_errors(data: Path, errors: list[str]) -> int:
+    """Print why services could not start, if any. Returns the exit status."""
+    from cli.local.up.service_errors import exit_code_without_services, print_errors
+
+    if not errors:
+        return exit_codes.OK
+    print_errors(errors)
+    return asyncio.run(exit_code_without_services(data))
 
 
 def _report_started(data: Path, shards: int, *, single: bool) -> None:

@@ -21,6 +21,7 @@ from cli.local.local_exchange import DEFAULT_DATA, read_endpoint, write_endpoint
 from cli.local.own_clients import own_client
 from cli.local.paper_venue import PaperVenue
 from cli.local.up.detached import environment
+from cli.local.up.service_errors import print_errors, service_errors
 from cli.local.up.service_process import ServiceProcess, services_notice
 
 
@@ -151,6 +152,7 @@ async def _announce(options: SetupOptions, nodes: ReadyNodes, edition_notice: st
         f"Ctrl-C or `exchange down --data {data}` stops it; the data stays"
     )
     nodes.print_warnings()
+    print_errors(service_errors(data))
 
 
 def is_announced(data: Path) -> bool:

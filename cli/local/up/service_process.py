@@ -4,22 +4,30 @@ from __future__ import annotations
 
 import asyncio
 import json
+import logging
 import subprocess
 import sys
+import time
+from collections.abc import Sequence
 from pathlib import Path
 
 import click
 
 from cli.local.demo.service_settings import write_demo_settings
 from cli.local.local_auth import SERVICES, has_auth, token_path
-from cli.local.local_exchange import CONFIG_FILE
+from cli.local.local_exchange import CONFIG_FILE, POLL_S
 from exchange.cancellation import cancel_until_done
+from storage.durable import PRIVATE, write_durably
 
 SERVICES_FILE = "services.json"
 LOG_FILE = "services.log"
 DATA_DIR = "services"
 NOTICE_FILE = "services.txt"
 """What was printed at the start. It holds the console's sign-in link, so it is private."""
+ERROR_FILE = "services.error"
+"""Why services could not start. It exists only while there is such an error."""
+RETRY_FILE = "services.retry"
+"""A second `exchange up` asks for an attempt now. It is deleted when that has a result."""
 AT_START = "(at the start) "
 """Marks the notices that can become outdated, which a second `exchange up` leaves out."""
 
@@ -27,6 +35,7 @@ START_S = 60.0
 STOP_S = 15.0
 BACKOFF_S_FIRST = 0.5
 BACKOFF_S_MAX = 30.0
+LOG_TAIL_BYTES = 1 << 16
 
 
 class ServiceProcess:
@@ -57,6 +66,8 @@ class ServiceProcess:
         self._child: subprocess.Popen[bytes] | None = None
         self._task: asyncio.Task[None] | None = None
         self._started = asyncio.Event()
+        self._notices: list[str] = []
+        self._announced: list[str] = []
 
     async def start(self, endpoints: str, *, wait: bool = True) -> None:
         """Start the services, and wait until they run or have failed. The market stays up."""
@@ -70,14 +81,15 @@ class ServiceProcess:
             async with asyncio.timeout(START_S if wait else 0):
                 await self._started.wait()
         except TimeoutError:
-            self._set_notices([f"the services are still starting; see {self._data / LOG_FILE}"])
+            self._set_state([_still_starting(self._data)])
 
     def announce(self, lines: list[str], *, once: bool = False) -> None:
         """Add to what is printed at this start and, unless `once`, by a second `exchange up`."""
         if once:
-            lines = [AT_START + line for text in lines for line in text.splitlines()]
+            lines = [line for text in lines for line in _at_start(text)]
         if lines:
-            self._set_notices([*_notice_lines(self._data), *lines])
+            self._announced += lines
+            self._write_notices()
 
     async def stop(self) -> None:
         """Stop the services. Call this while the nodes still run."""
@@ -95,8 +107,10 @@ class ServiceProcess:
         from exchange.client.transport.backoff import Backoff  # loads gRPC
 
         backoff = Backoff(BACKOFF_S_FIRST, BACKOFF_S_MAX)
-        log = self._data / LOG_FILE
+        log, retry = self._data / LOG_FILE, self._data / RETRY_FILE
         while True:
+            is_requested = retry.exists()
+            log_offset = log.stat().st_size if log.exists() else 0
             child = self._launch(endpoints, log)
             self._child = child
             # Once its services have started, the child prints its notices as one line of JSON.
@@ -105,14 +119,18 @@ class ServiceProcess:
                 notices_json = await asyncio.to_thread(child.stdout.readline)
             if notices_json:
                 backoff.reset()
-                self._set_notices(json.loads(notices_json))
+                self._set_started(json.loads(notices_json))
+                retry.unlink(missing_ok=True)
             while child.poll() is None:  # noqa: ASYNC110 - Popen has no event
                 await asyncio.sleep(BACKOFF_S_FIRST)
             child.communicate()
-            log_text = log.read_text("utf-8", "replace")
-            _, _, last_line = log_text.strip().rpartition("\n")
-            self._set_notices([f"THE SERVICES ARE NOT RUNNING (see {log}): {last_line}"])
-            await asyncio.sleep(backoff.next_s())
+            cause = _exit_cause(child.returncode, log, log_offset)
+            self._set_state([], [f"THE SERVICES ARE NOT RUNNING (see {log}): {cause}"])
+            if is_requested:
+                retry.unlink(missing_ok=True)
+            due_s = time.monotonic() + backoff.next_s()
+            while time.monotonic() < due_s and not retry.exists():  # noqa: ASYNC110 - a file
+                await asyncio.sleep(POLL_S)
 
     def _launch(self, endpoints: str, log: Path) -> subprocess.Popen[bytes]:
         data = self._data
@@ -139,28 +157,99 @@ class ServiceProcess:
                 start_new_session=True,
             )
 
-    def _set_notices(self, lines: list[str]) -> None:
-        """Replace the notice file, and end the wait of `start`."""
-        path = self._data / NOTICE_FILE
-        path.touch(0o600)
-        path.write_text("".join(f"{line}\n" for line in lines), "utf-8")
+    def _set_started(self, lines: list[str]) -> None:
+        """Publish the child's start-up lines. Its alarms and errors may end without notice."""
+        from exchange.config.start_faults import ALARM, MISCONFIGURED  # loads the configuration
+
+        notices, errors = [], []
+        for line in lines:
+            if line.startswith(MISCONFIGURED):
+                errors += _at_start(line)
+            else:
+                notices += _at_start(line) if line.startswith(ALARM) else [line]
+        if errors:
+            errors += _at_start(
+                f"the rest runs; correct {self._config}, then `exchange down` and `exchange up`"
+            )
+        self._set_state(notices, errors)
+
+    def _set_state(self, notices: list[str], errors: Sequence[str] = ()) -> None:
+        """Publish the result of an attempt, and end the wait of `start`."""
+        self._notices = notices
+        self._write_notices()
+        if errors:
+            _write_lines(self._data / ERROR_FILE, errors)
+        else:
+            (self._data / ERROR_FILE).unlink(missing_ok=True)
         self._started.set()
 
+    def _write_notices(self) -> None:
+        _write_lines(self._data / NOTICE_FILE, [*self._notices, *self._announced])
+
     def _remove_files(self) -> None:
-        for name in (SERVICES_FILE, NOTICE_FILE):
+        for name in (SERVICES_FILE, NOTICE_FILE, ERROR_FILE, RETRY_FILE):
             (self._data / name).unlink(missing_ok=True)
 
 
 def services_notice(data: Path, *, is_starting: bool = True) -> str:
     """The endpoints and links of the running services, as lines; "" if there are none."""
-    lines = _notice_lines(data)
+    return _read_lines(data / NOTICE_FILE, is_starting=is_starting)
+
+
+def services_error(data: Path, *, is_starting: bool = True) -> str:
+    """Why services could not start, as lines; "" if they could."""
+    return _read_lines(data / ERROR_FILE, is_starting=is_starting)
+
+
+def retry_services(data: Path) -> str:
+    """Have a running exchange start its failed services now. Returns the new `services_error`."""
+    if not services_error(data, is_starting=False):
+        return ""
+    retry, deadline = data / RETRY_FILE, time.monotonic() + START_S
+    retry.touch()
+    while retry.exists() and services_error(data, is_starting=False):
+        if time.monotonic() > deadline:
+            return f"{_still_starting(data)}\n"
+        time.sleep(POLL_S)
+    retry.unlink(missing_ok=True)
+    return services_error(data)
+
+
+def _still_starting(data: Path) -> str:
+    return f"the services are still starting; see {data / LOG_FILE}"
+
+
+def _exit_cause(status: int, log: Path, log_offset: int) -> str:
+    """Why the child has exited. The log before `log_offset` is of earlier children."""
+    if status < 0:
+        return f"their process was killed by signal {-status}"
+    with log.open("rb") as file:
+        file.seek(max(log_offset, log.stat().st_size - LOG_TAIL_BYTES))
+        tail = "\n" + file.read().decode("utf-8", "replace").strip()
+    _, has_error, error = tail.rpartition("\nexchange: ")
+    if has_error:
+        return error
+    last_line = tail.rpartition("\n")[2] if status else ""
+    return last_line or f"their process exited with status {status}"
+
+
+def _at_start(text: str) -> list[str]:
+    return [AT_START + line for line in text.splitlines()]
+
+
+def _write_lines(path: Path, lines: Sequence[str]) -> None:
+    """A full disk must not end the supervision of the services."""
+    try:
+        write_durably(path, "".join(f"{line}\n" for line in lines).encode(), PRIVATE)
+    except OSError as error:
+        logging.getLogger("lockstep.up").warning("%s is out of date: %s", path, error.strerror)
+
+
+def _read_lines(path: Path, *, is_starting: bool) -> str:
+    try:
+        lines = path.read_text("utf-8").splitlines()
+    except (FileNotFoundError, NotADirectoryError, PermissionError):
+        return ""
     if not is_starting:
         lines = [line for line in lines if not line.startswith(AT_START)]
     return "".join(f"{line.removeprefix(AT_START)}\n" for line in lines)
-
-
-def _notice_lines(data: Path) -> list[str]:
-    try:
-        return (data / NOTICE_FILE).read_text("utf-8").splitlines()
-    except (FileNotFoundError, NotADirectoryError, PermissionError):
-        return []

@@ -216,6 +216,9 @@ DEFAULTS: Final = {
         "a regulatory report that breaks a content rule is refused",
         is_safeguard=True,
     ),
+    "up_checks_services": EditionDefault(
+        _since("0.5"), "`exchange up` exits with 5 if the market is up and a service cannot start"
+    ),
     "init_layout": EditionDefault(
         _since("0.5", before="arbiter", after="three-copies"),
         "`exchange init` and the chart make three data nodes, which never acknowledge on one copy",

@@ -17,7 +17,7 @@ import msgspec
 import uvloop
 
 from exchange.cancellation import cancel_until_done, leaving_no_tasks
-from exchange.config.start_faults import is_configuration_error
+from exchange.config.start_faults import ALARM, MISCONFIGURED, is_configuration_error
 from exchange.errors import OperatorFault
 from exchange.files.service_manager import is_managed
 from exchange.files.text import replace_text
@@ -163,7 +163,7 @@ async def start(host: ServiceHost) -> StartupReport:
             if is_configuration_error(runner.error):
                 started.lasting_faults.append(started.faults[-1])
         alarms = runner.context.alarms.values()
-        started.notes.extend(f"alarm on service {name}: {text}" for text in alarms)
+        started.notes.extend(f"{ALARM}{name}: {text}" for text in alarms)
         started.notes.extend(runner.context.announcements)
     return started
 
@@ -179,8 +179,9 @@ def describe(
     faults = [text for one in processes for text in one.faults]
     if not any(one.any_runs for one in processes):
         faults += [text for one in processes for text in one.store_faults]
+    lasting_faults = [text for one in processes for text in one.lasting_faults]
     if is_managed():
-        faults = [text for one in processes for text in one.lasting_faults]
+        faults = lasting_faults
     if faults and not supervised:
         raise OperatorFault(faults[0])
     names = [name for one in processes for name in one.services]
@@ -189,6 +190,7 @@ def describe(
         f"services: {', '.join(names) or 'none'}",
         *(f"  {key:<8} {to}" for key, to in endpoints.items() if "-" not in key),
         *dict.fromkeys(note for one in processes for note in one.notes),
+        *dict.fromkeys(MISCONFIGURED + text for text in lasting_faults),
     ]
 
 
