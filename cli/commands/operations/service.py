@@ -143,6 +143,8 @@ def rebuild(app: App, name: str, yes: bool) -> None:
 def forget(app: App, name: str, yes: bool) -> None:
     """Stop keeping events for a service that will not run again.
 
+    On a further shard, backups also stop requiring the store of that service's copy.
+
     \b
     Examples:
       exctl service forget kafka --yes

@@ -42,7 +42,10 @@ class PositionReporter:
 
 
 async def forget_consumer(client: AsyncClient, name: str) -> None:
-    """Release the events kept for a service, and its store. It registers again if it runs."""
+    """Release the events kept for a service, and stop requiring its shard store in backups.
+
+    It registers again if it runs.
+    """
     if await client.get_record(SHARD_STORES, name):
         await client.delete_record(SHARD_STORES, name)
         if not await client.get_record(CONSUMERS, name):
