@@ -175,6 +175,9 @@ DEFAULTS: Final = {
         _FROM_04, "a FIX client that alone reset its sequence numbers is refused", is_safeguard=True
     ),
     "fix.fsync": EditionDefault(_FROM_04, "FIX sequence numbers and messages survive a power cut"),
+    "fix.overlap_commit": EditionDefault(
+        _since("0.5"), "an ordinary new FIX order reaches the exchange before the gateway stores it"
+    ),
     "fix.routing_ids": EditionDefault(_FROM_04, "FIX answers return the request's routing ids"),
     "fix.fill_details": EditionDefault(_FROM_04, "FIX fills carry TradeDate, Currency and LastMkt"),
     "fix.margin_news": EditionDefault(

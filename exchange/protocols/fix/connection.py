@@ -52,13 +52,10 @@ class FastPath(Protocol):
 
     @property
     def take_alone(self) -> Callable[[bytes], bool]:
-        """As `take` and `pass_on`, for bytes that are one message and wait for no commit."""
+        """Takes and acts on bytes that are one message, if that need not wait for a commit."""
 
-    def pass_on(self, *, is_commit_due: bool) -> bool:
-        """Act on the messages that were taken. Returns whether that waits for a commit.
-
-        With `is_commit_due` it must wait, because other input or work is not stored yet.
-        """
+    def pass_on(self) -> None:
+        """Act on the messages of `take` after the next commit."""
 
 
 class GroupCommitter:
@@ -100,7 +97,6 @@ class FixConnection(asyncio.Protocol):
         writable: set while the counterparty keeps up. Bulk senders wait for it.
         logged_on: set once the Logons have been exchanged.
         closed: set once the socket is closed.
-        is_stalled: the opposite of `writable`.
         fast_path: is offered each message first.
     """
 
@@ -118,7 +114,7 @@ class FixConnection(asyncio.Protocol):
         self.writable.set()
         self.peer = ""
         self.fast_path: FastPath | None = None
-        self._is_commit_due = self._is_commit_deferred = self._is_drained = self.is_stalled = False
+        self._is_commit_deferred = self._is_drained = False
         self._decoder = FixDecoder(LOGON_BYTES_MAX)
         self._is_attached = self._is_held = self._is_behind = self._is_receive_due = False
         self._stalled_at = 0.0
@@ -159,14 +155,13 @@ class FixConnection(asyncio.Protocol):
     def after_commit(self, callback: Callable[[], None]) -> None:
         """Call something once, when what the journal holds now has been committed."""
         self._after_commit[callback] = None
-        self._is_commit_due = True
         self._flusher.add(self)
 
     def write(self, commit_error: Exception | None) -> bool:
         """Send what the flusher has just committed. False if the journal has failed."""
         session, error = self.session, commit_error
         data = b""
-        if error is None and not (self.is_stalled or self.transport.is_closing()):
+        if error is None and self._can_write():
             try:
                 if data := session.data_to_send():
                     self.transport.write(data)
@@ -184,7 +179,7 @@ class FixConnection(asyncio.Protocol):
 
     def run_after_commit(self) -> None:
         """Make the calls that waited for the flusher's commit."""
-        self._is_commit_due = self._is_commit_deferred = False
+        self._is_commit_deferred = False
         if self._after_commit:
             callbacks, self._after_commit = self._after_commit, {}
             try:
@@ -195,7 +190,7 @@ class FixConnection(asyncio.Protocol):
                 self._abort()
 
     def _can_write(self) -> bool:
-        return not (self.is_stalled or self.transport.is_closing())
+        return self.writable.is_set() and not self.transport.is_closing()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Note the socket."""
@@ -205,9 +200,8 @@ class FixConnection(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         """Pass complete messages to the session."""
         fast_path = self.fast_path
-        is_alone = self._is_drained and not self._is_commit_due
-        if is_alone and fast_path is not None and fast_path.take_alone(data):
-            self._is_commit_deferred = True
+        if self._is_drained and fast_path is not None and fast_path.take_alone(data):
+            self._is_commit_deferred = True  # until there is output, or the next tick
             return
         self._decoder.feed(data)
         if not self._is_attached:
@@ -241,16 +235,14 @@ class FixConnection(asyncio.Protocol):
             else:
                 if message is None:
                     break
-                self._is_commit_due = True
                 session.receive(message)
         else:
             is_behind = True
-        if fast_path and has_taken and not fast_path.pass_on(is_commit_due=self._is_commit_due):
-            self._is_commit_deferred = True  # until there is output, or the next tick
-        else:
-            if session.state is ACTIVE:
-                self.logged_on.set()
-            self._flusher.add(self)
+        if fast_path and has_taken:
+            fast_path.pass_on()
+        if session.state is ACTIVE:
+            self.logged_on.set()
+        self._flusher.add(self)
         self._is_drained = not is_behind and self._decoder.is_empty
         if is_behind and not self._is_held:
             self._receive_soon()
@@ -275,7 +267,6 @@ class FixConnection(asyncio.Protocol):
         """End the session and wake all who wait."""
         self.closed.set()
         self.writable.set()
-        self.is_stalled = False
         if not self.first.done():
             self.first.set_result("closed before Logon" if self._bytes_before_logon else "")
         if self._is_attached:
@@ -285,12 +276,10 @@ class FixConnection(asyncio.Protocol):
         """Stop producing, and stop reading requests whose answers would pile up."""
         self._stalled_at = self.loop.time()
         self.writable.clear()
-        self.is_stalled = True
         self._set_reading()
 
     def resume_writing(self) -> None:
         self.writable.set()
-        self.is_stalled = False
         self._set_reading()
         self._flush_soon()
 

@@ -72,9 +72,8 @@ class Config(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         database_timeout_s: commits block the process, so they get this deadline instead of the
             shared one. A miss restarts the gateway.
         fsync: sync SQLite at every commit, so that sequence numbers also survive a power cut.
-        overlap_commit: the native path sends an ordinary request to the exchange at once, and
-            stores it with its report. After a crash, clients must then resend their requests
-            instead of gap-filling them. It has no effect with `database`.
+        overlap_commit: the native path sends an ordinary new order to the exchange at once, and
+            stores it with its report. It has no effect with `database`.
         order_path: "auto" (the native path where it is built), "python", or "native", with which a
             gateway that lacks it does not start.
         keep_days: how long messages stay available for resending and in the log.

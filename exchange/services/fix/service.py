@@ -61,6 +61,7 @@ async def run(ctx: Context[Config]) -> None:
             watch = RestoreWatch(ctx, shard, store, database)
             await shard.if_up(watch.check())
             ctx.spawn(watch.run())
+        gateway.lost_orders.start()
         listener = ctx.listen(ctx.config.listen, usual_port=9878)
         await ctx.serve_grpc(DESCRIPTOR.services_by_name["FixService"], FixServicer(gateway))
         ctx.spawn(gateway.prune())

@@ -58,6 +58,10 @@ Under the name "", it says that the store may also have lost whole sessions.
 """
 TOO_LOW = "too_low"
 """The topic of a note with the sequence number of the last Logon that was refused as too low."""
+SENDS_AHEAD = "sends_ahead"
+"""The topic of a note that message `next_in` may be an order that the exchange already has."""
+LOST_REJECTIONS = "lost_rejections"
+"""The topic of notes, by ExecID, of rejections that answer such an order and are still to send."""
 
 
 def _v1(op: Operations) -> None:
@@ -305,6 +309,18 @@ class SessionStore:
         self.settle(comp_id)
         return next(iter(self.read("SELECT * FROM fix_sessions WHERE comp_id = ?", comp_id)), None)
 
+    def has_note(self, comp_id: str, topic: str) -> bool:
+        """Whether a session has a note of a topic. This does not take the session over."""
+        self.settle(comp_id)
+        sql = "SELECT 1 FROM fix_notes WHERE comp_id = ? AND topic = ?"
+        return bool(self.read(sql, comp_id, topic))
+
+    def sessions_with_note(self, topic: str) -> list[str]:
+        """The SenderCompIDs that have a note of a topic."""
+        self.settle()
+        rows = self.read("SELECT DISTINCT comp_id FROM fix_notes WHERE topic = ?", topic)
+        return [row.comp_id for row in rows]
+
     def count(self, member: str) -> int:
         """How many sessions a member has."""
         return len(self.read("SELECT 1 FROM fix_sessions WHERE member = ?", member))
@@ -418,6 +434,7 @@ class StoredJournal:
         reset_s: when the sequences last started at 1.
         stored_next_in: `next_in` at the last commit.
         is_owned: it is certain, without a commit, that nobody has taken the session over.
+        sends_ahead: the session has the note SENDS_AHEAD, or gets it with the next commit.
     """
 
     def __init__(self, store: SessionStore, row: Any) -> None:
@@ -438,6 +455,8 @@ class StoredJournal:
         self._changes: dict[tuple[str, int], Any] = {}
         self._positions = self.notes("positions")
         self._cursors: dict[int, SharedStreamPosition] = {}
+        self.sends_ahead = bool(self.notes(SENDS_AHEAD))
+        self._abandoned_for: Exception | None = None
 
     def position(self, shard: int) -> int:
         """Reports up to this event of a shard have been given sequence numbers; 0 = unknown."""
@@ -506,6 +525,17 @@ class StoredJournal:
         """Drop the notes that refuse a logon for its sequence numbers."""
         for topic in (OUTDATED, TOO_LOW):
             self.notes(topic).put(0, None)
+        self.set_sends_ahead(sends_ahead=False)
+
+    def set_sends_ahead(self, *, sends_ahead: bool) -> None:
+        """Add or drop the note SENDS_AHEAD."""
+        if sends_ahead != self.sends_ahead:
+            self.sends_ahead = sends_ahead
+            self._changes[SENDS_AHEAD, 0] = 1 if sends_ahead else None
+
+    def abandon(self, error: Exception) -> None:
+        """Give up the changes since the last commit: every further commit fails."""
+        self._abandoned_for, self.is_owned = error, False
 
     def commit(self) -> None:
         """Store all changes in one transaction. Raises TakenOverError or a database error."""
@@ -521,6 +551,9 @@ class StoredJournal:
 
     def change(self, now_ns: int) -> SessionCommit:
         """What the store must write. Raises OverflowError for a number that no column holds."""
+        if self._abandoned_for is not None:
+            text = f"the changes to FIX session {self.comp_id} may be incomplete"
+            raise RuntimeError(text) from self._abandoned_for
         for shard, cursor in self._cursors.items():
             if shard:
                 self.advance(shard, self.position(shard))

@@ -40,7 +40,6 @@ def parse(arguments):
     add(
         "--fix-database", metavar="URL", help="an empty PostgreSQL database for FIX; one run, alone"
     )
-    add("--fix-overlap", action="store_true", help="turn on fix.overlap_commit; alone")
     add("--plot", type=Path, metavar="SVG", help="draw the row `curve`")
     add("--runs", type=int, default=1, help="of each row; the medians are reported")
     add("--seconds", type=float, help="of each measurement")
@@ -57,10 +56,8 @@ def parse(arguments):
     options.setup = SETUPS.get(options.setup)
     if options.recommended:
         options.setup = (options.setup or RECOMMENDED)._replace(funded=True)
-    settings = ("fix.overlap_commit = true",) if options.fix_overlap else ()
     if options.fix_database:
-        settings += (f"fix.database = {json.dumps(options.fix_database)}",)
-    if settings:
+        settings = (f"fix.database = {json.dumps(options.fix_database)}",)
         options.setup = (options.setup or RECOMMENDED)._replace(service_settings=settings)
         options.alone = True
     options.builds = {THIS: None} | ({} if options.alone else {RELEASE: optimised_tree(RELEASE)})

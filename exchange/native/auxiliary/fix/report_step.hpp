@@ -66,7 +66,7 @@ class ReportStep {
 
   bool can_send(const Object& path, const Report& report) const {
     if (path.get<"session">().get<"state">() != shared_.get<"active">()) return false;
-    if (path.get<"connection">().flag<"is_stalled">()) return false;
+    if (!py::is_true(path.get<"connection">().get<"writable">().call<"is_set">())) return false;
     if (report.id_scope != path.get<"naming">().integer<"scope">()) return false;
     py::Ref identity = py::make(report.identity());
     if (path.get<"terms">().has(identity) || path.get<"adjustments">().has(identity)) return false;

@@ -70,10 +70,11 @@ class RequestStep {
   }
 
  private:
-  // As LostRequests.may_overlap, once this request has been received.
+  // Only a new order goes ahead of the store, and only if all before it is stored. `lost_orders.py` relies on both.
   bool may_overlap() const {
-    bool is_in_window = request_.seq < journal_.integer<"stored_next_in">() + shared_.integer<"unstored_max">();
-    return is_in_window && path_.get<"lost">().flag<"overlaps">() && journal_.flag<"is_owned">();
+    if (request_.msg_type != 'D' || !journal_.flag<"sends_ahead">() || !journal_.flag<"is_owned">()) return false;
+    if (journal_.flag<"_entries">() || journal_.flag<"_changes">()) return false;
+    return request_.seq == journal_.integer<"stored_next_in">();
   }
 
   // Whether the shard's order session is a lane of a gateway link, with nothing queued before this request.

@@ -20,7 +20,6 @@ from exchange.services.fix.application.margin.positions import PositionReportHan
 from exchange.services.fix.application.market.market_data import MarketDataHandler
 from exchange.services.fix.application.market.news import send_margin_news, send_news
 from exchange.services.fix.application.market.reference_data import ReferenceDataHandler
-from exchange.services.fix.application.native_path.lost_requests import LostRequests
 from exchange.services.fix.application.native_path.session import NativeSession
 from exchange.services.fix.application.native_path.shared import NativePath
 from exchange.services.fix.application.orders.order_entry import FixOrderEntry
@@ -80,12 +79,9 @@ class FixRequestDispatcher:
         ):
             self._register(handler)
         self._shared = native or NativePath(peer.ctx)
-        self._lost = LostRequests(peer)
         self._native = None
         if self._shared.is_on and "D" not in self._forbidden:
-            self._native = NativeSession(
-                self._shared, self, self._orders, self._parents, self._lost
-            )
+            self._native = NativeSession(self._shared, self, self._orders, self._parents)
         peer.connection.fast_path = self._orders.executions.native = self._native
         self._orders.executions.counts = self._shared
 
@@ -169,7 +165,6 @@ class FixRequestDispatcher:
                 await self._serve()
         finally:
             peer.connection.fast_path = self._orders.executions.native = None
-            self._lost.end()
             if self._native is not None:
                 self._native.close()
             try:
@@ -211,25 +206,13 @@ class FixRequestDispatcher:
             await asyncio.sleep(min(left_s, 1))
         self._peer.session.logout("the scheduled session has ended")
 
-    async def _recover(self) -> None:
-        """Start reporting, and queue the requests of earlier connections that are still to do."""
-        queue = self._queue
-        resent = self._lost.in_doubt(queue)
-        for _ in resent:
-            self._queued_bytes -= len(queue.popleft().raw)
-        recovered = await self._orders.start(resent)
-        queue.extendleft(reversed(recovered))
-        self._queued_bytes += sum(len(message.raw) for message in recovered)
-        overlaps = self._native is not None and self._peer.config.overlap_commit
-        self._lost.begin(overlaps=overlaps and self._peer.journal.is_owned)
-
     async def _handle_queue(self) -> None:
         """Handle requests one at a time, starting with those that earlier connections left."""
         connection = self._peer.connection
         queue = self._queue
-        if not await self._lost.wait_for_resend():
-            return
-        await self._recover()
+        recovered = await self._orders.start()
+        queue.extendleft(reversed(recovered))
+        self._queued_bytes += sum(len(message.raw) for message in recovered)
         while True:
             while queue:
                 message = queue.popleft()

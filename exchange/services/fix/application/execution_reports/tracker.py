@@ -65,6 +65,7 @@ from exchange.services.fix.application.translation.order_ids import (
     stated_order_id,
 )
 from exchange.services.fix.application.translation.quotes import QuoteRequest
+from exchange.services.fix.store import LOST_REJECTIONS
 from exchange.services.runtime import Shard
 from exchange.services.runtime.state.rewinding import known_forks, last_kept
 
@@ -120,6 +121,7 @@ class ExecutionTracker:
         # The `fork_seq` of each announced fork, by its `first_seq` plus the shard's `id_base`.
         self._announced_forks = peer.journal.notes("forks")
         self._restored_shards = peer.journal.notes(restores.TOPIC)
+        self._lost_rejections = peer.journal.notes(LOST_REJECTIONS)
         self._indexed_session_ids = set(self.order_sessions)
         for session_id in self._indexed_session_ids:
             member.owners.add(session_id, self)
@@ -300,7 +302,7 @@ class ExecutionTracker:
         self._announced_forks.put(fork.first_seq + id_base, fork.fork_seq)
         self.live.clear()
         for session_id, opened_seq in list(self.order_sessions.items()):
-            if _is_session_of(shard, session_id) and fork.fork_seq < opened_seq < fork.first_seq:
+            if is_session_of(shard, session_id) and fork.fork_seq < opened_seq < fork.first_seq:
                 self.order_sessions.put(session_id, None)
         seconds, nanos = divmod(fork.fork_ts_ns, NS_PER_S)
         subject = f"shard {shard.name}" if shard.name else "the exchange"
@@ -337,7 +339,7 @@ class ExecutionTracker:
             self.live.clear()
             self.reporter.forget()
             for session_id in list(self.order_sessions):
-                if _is_session_of(shard, session_id):
+                if is_session_of(shard, session_id):
                     self.order_sessions.put(session_id, None)
         else:
             text = "the exchange no longer keeps all events since this session's last report"
@@ -635,6 +637,10 @@ class ExecutionTracker:
             if peer.login.drop_copy and not is_duplicate:
                 self.reporter.report(report)
             return
+        if report.exec_id in self._lost_rejections:  # The store lacks its request.
+            self._lost_rejections.put(report.exec_id, None)
+            self.reporter.report(report)
+            return
         if not self._is_awaited(report):
             return
         request = self.answer(report.cl_ord_id, report.text)
@@ -707,7 +713,7 @@ async def _last_seq_if_up(shard: Shard) -> int | None:
     return status.last_seq if status else None
 
 
-def _is_session_of(shard: Shard, session_id: int) -> bool:
+def is_session_of(shard: Shard, session_id: int) -> bool:
     """Whether a shard opened an order session. The only shard of a venue has no name."""
     return not shard.name or session_id >> SESSION_BITS == shard.number
 

@@ -19,7 +19,6 @@ from exchange.protocols.gateway_link.reports import PlainReport, read_reports
 from exchange.services.fix.application.execution_reports.shared_feeds import FOR_OWNER_ONLY
 from exchange.services.fix.application.execution_reports.tracker import LIVE_ORDERS_MAX
 from exchange.services.fix.application.fields.values import SENT_SYMBOL
-from exchange.services.fix.application.native_path.lost_requests import LostRequests
 from exchange.services.fix.application.native_path.shared import NativePath
 from exchange.services.fix.application.orders import order_entry
 from exchange.services.fix.application.orders.order_entry import FixOrderEntry
@@ -79,6 +78,7 @@ class NativeSession:
     """
 
     __slots__ = (
+        "_overlaps",
         "_parent_handler",
         "_peer",
         "_senders",
@@ -91,7 +91,6 @@ class NativeSession:
         "journal",
         "live",
         "live_orders_max",
-        "lost",
         "naming",
         "order_age_max_s",
         "order_sessions",
@@ -116,7 +115,6 @@ class NativeSession:
         dispatcher: object,
         orders: FixOrderEntry,
         parents: ParentOrderHandler,
-        lost: LostRequests,
     ) -> None:
         peer, tracker = orders.peer, orders.executions
         self.shared, self.dispatcher, self.orders, self.tracker = (
@@ -126,7 +124,7 @@ class NativeSession:
             tracker,
         )
         self.session, self.journal = peer.session, peer.journal
-        self.connection, self.lost = peer.connection, lost
+        self.connection = peer.connection
         self.naming = tracker.naming
         self.waiting, self.targets, self.live = tracker.waiting, tracker.targets, tracker.live
         self.askers, self.order_sessions = tracker.member.askers, tracker.order_sessions
@@ -142,19 +140,22 @@ class NativeSession:
         self.take = partial(NATIVE.take_request, self)
         self.take_alone = partial(NATIVE.send_request, self)
         self._peer, self._parent_handler = peer, parents
+        # With a shared database, the request's commit is also the fence between gateways.
+        self._overlaps = peer.config.overlap_commit and peer.journal.is_owned
         self._senders = list(orders.senders.values())
 
     def close(self) -> None:
-        """Free the templates."""
+        """Free the templates. The next commit records that no request can be missing."""
+        self.journal.set_sends_ahead(sends_ahead=False)
         self.request_templates.clear()
         self.report_templates.clear()
 
-    def pass_on(self, *, is_commit_due: bool) -> bool:
-        """Send the requests that `take` has queued. Returns whether they wait for a commit."""
-        waits = is_commit_due or not self.lost.may_overlap()
+    def pass_on(self) -> None:
+        """Send what `take` has queued after the next commit, which also permits `take_alone`."""
+        if self._overlaps:
+            self.journal.set_sends_ahead(sends_ahead=True)
         for sender in self._senders:
-            sender.send_queued(after_commit=waits)
-        return waits
+            sender.send_queued()
 
     def learn_request(self, shape: bytes, raw: str) -> RequestTemplate | None:
         """Make and keep the template of a request's shape; None if the request is not ordinary."""

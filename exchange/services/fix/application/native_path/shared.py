@@ -15,13 +15,12 @@ from exchange.model.orders.forced import FORCED_SOURCES
 from exchange.native.topics import FIX as NATIVE
 from exchange.protocols.fix.codec import FixMessage
 from exchange.protocols.fix.session import ACTIVE, CLOCK_SKEW_S
-from exchange.services.fix.application.native_path import lost_requests
 from exchange.services.fix.application.translation.commands import LiveOrder
 from exchange.services.fix.config import Config
 from exchange.services.runtime import Context
 
 TEMPLATES_MAX = 32_768
-"""Of all sessions together. At this many, all are dropped."""
+"""Of all sessions together. At this many, the largest table is emptied."""
 
 
 class NativePath:
@@ -54,7 +53,6 @@ class NativePath:
         "replaced_to_cum_qty",
         "revision",
         "take_reports",
-        "unstored_max",
     )
 
     def __init__(self, ctx: Context[Config]) -> None:
@@ -78,16 +76,23 @@ class NativePath:
         self.command_message_class = CommandMessage
         self.batch_class = PendingBatch
         self.live_order_class = LiveOrder
-        self.unstored_max = lost_requests.UNSTORED_MAX
 
     def keep(self, table: dict[bytes, Any], shape: bytes, template: object) -> None:
         """Add a template to a session's table."""
         if self._template_count >= TEMPLATES_MAX:
-            self.forget_templates()
+            self._make_room()
         if not table:
             self._tables.append(table)
         table[shape] = template
         self._template_count += 1
+
+    def _make_room(self) -> None:
+        """Empty the largest table, so that a session of ever new shapes evicts only its own."""
+        kept = sum(map(len, self._tables))  # Sessions that have ended took theirs along.
+        if kept >= TEMPLATES_MAX * 7 // 8:
+            max(self._tables, key=len).clear()
+        self._tables = [table for table in self._tables if table]
+        self._template_count = sum(map(len, self._tables))
 
     def forget_templates(self) -> None:
         """Empty the tables of all sessions."""

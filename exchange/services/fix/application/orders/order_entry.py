@@ -2,8 +2,8 @@
 
 A request is stored before it is sent and stays stored until it is answered. After any break the
 execution stream is first read up to the present. What is then still unanswered never reached the
-market: it is sent again, or rejected if it has become stale. The native path may send a request
-before it is stored; `native_path/lost_requests.py` gets that back after a crash.
+market: it is sent again, or rejected if it has become stale. The native path may send a new order
+before it is stored; `lost_orders.py` finds that again after a crash.
 
 The MsgTypes are NewOrderSingle (D), OrderCancelRequest (F), OrderCancelReplaceRequest (G),
 OrderMassCancelRequest (q), MassQuote (i) and QuoteCancel (Z). A request has its own id in
@@ -13,7 +13,6 @@ ClOrdID (11). A cancel or replace names its order in OrigClOrdID (41) or OrderID
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
 from contextlib import suppress
 from typing import cast
 
@@ -86,14 +85,11 @@ class FixOrderEntry(FixRequestHandler):
             for shard in peer.ctx.shards
         }
 
-    async def start(self, resent: Sequence[FixMessage] = ()) -> list[FixMessage]:
-        """Start reporting. Returns the requests of earlier connections that are still to do.
-
-        `resent` are further such requests, which the store had lost.
-        """
+    async def start(self) -> list[FixMessage]:
+        """Start reporting. Returns the requests of earlier connections that are still to do."""
         peer = self.peer
         executions = self.executions
-        recovered = [*self._recovered, *resent]
+        recovered = self._recovered
         self._recovered = []
         await self.naming.choose(has_pending=bool(recovered))
         self._expect_answers(recovered)

@@ -79,16 +79,14 @@ class ShardOrderSender:
                 self._peer.connection.after_commit(self._send)
         return len(self._unsent)
 
-    def send_queued(self, *, after_commit: bool) -> None:
-        """Send the commands that the native path has added to `machine`."""
+    def send_queued(self) -> None:
+        """Send the commands that the native path has added to `machine`, once they are stored."""
         if not self._unsent:
             return
         if self._carrier is None:
             self._wake.set()
-        elif after_commit:
-            self._peer.connection.after_commit(self._send)
         else:
-            self._carrier.flush()
+            self._peer.connection.after_commit(self._send)
 
     async def run(self) -> None:
         """Keep an order session open from the first request on."""
