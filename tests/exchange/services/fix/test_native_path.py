@@ -12,6 +12,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from exchange.client.channel.order_channel import OrderChannel
 from exchange.errors import OperatorFault
 from exchange.native.loop import LOOP
 from exchange.native.topics import FIX as NATIVE
@@ -32,6 +33,7 @@ from exchange.services.fix.application import dispatcher, peer
 from exchange.services.fix.application.execution_reports import rejects, report_pages
 from exchange.services.fix.application.execution_reports.report_writer import ExecutionReportWriter
 from exchange.services.fix.application.native_path import shared
+from exchange.services.fix.application.native_path.session import NativeSession
 from exchange.services.fix.application.orders import shard_sender
 from exchange.services.runtime.state import commit_reports
 from tests.exchange.services.fix.random_requests import RandomRequests
@@ -327,6 +329,57 @@ async def test_templates_are_bounded(v, calls, monkeypatch):
         await fix.ask(f"{ORDER}{number}|526=s{number}", f"150=0|526=s{number}")
         assert len(native.request_templates) + len(native.report_templates) <= 6
     assert count(v, "requests", "native") == before + 20
+
+
+async def test_a_session_of_ever_new_shapes_evicts_only_its_own_templates(v, calls, monkeypatch):
+    monkeypatch.setattr(shared, "TEMPLATES_MAX", 12)
+    steady = await trader(v)
+    await steady.ask(ORDER + "a", "150=0")
+    varying = await Trader(v.endpoints["fix"], await v.api_key("bob"), "BOB").logon()
+    for number in range(20):
+        await varying.ask(f"{ORDER}{number}|526=s{number}", "150=0")
+    learned = [calls(NativeSession, name) for name in ("learn_request", "learn_report")]
+    before = count(v, "requests", "native"), count(v, "reports", "native")
+    await steady.ask(ORDER + "b", "150=0")
+    assert learned == [[], []]
+    assert (count(v, "requests", "native") - 1, count(v, "reports", "native") - 1) == before
+
+
+@pytest.mark.parametrize("reports_written", [0, 1, 2])
+async def test_a_failure_in_the_report_step_ends_only_its_feed(v, calls, reports_written):
+    fix = await trader(v)
+    other = await Trader(v.endpoints["fix"], await v.api_key("bob"), "BOB").logon()
+    await other.ask(ORDER.replace("54=1", "54=2").replace("38=10", "38=15") + "ask", "150=0")
+    await fix.expect("150=F|11=first")
+    await other.expect("150=F|151=5")
+    ended_links = calls(OrderChannel, "end")
+    gateways = calls(gateway.FixGateway, "application")
+    await fix.logout()
+    await fix.logon()
+    await fix.ask(ORDER.replace("54=1", "54=1|59=3").replace("38=10", "38=1") + "a", "150=0")
+    await fix.expect("150=F|11=a")
+    await other.expect("150=F|151=4")
+    session = gateways[0][2]
+    clock = session._clock  # noqa: SLF001
+    first_seq = session.journal.next_out
+
+    def failing_clock():  # The step reads it for each report, after it has answered the request.
+        is_entered = "b" in gateways[0][3].fast_path.live or reports_written
+        if is_entered and session.journal.next_out == first_seq + reports_written:
+            session._clock = clock  # noqa: SLF001
+            raise MemoryError
+        return clock()
+
+    session._clock = failing_clock  # noqa: SLF001
+    fix.send(ORDER.replace("54=1", "54=1|59=3") + "b")
+    await fix.ended()
+    await other.expect("150=F|151=0")
+    await fix.logon()
+    for answer in ("150=0|11=b", "150=F|11=b|32=4", "150=4|11=b"):
+        await fix.expect(answer)
+    await fix.expect_nothing_more()
+    await other.expect_nothing_more()
+    assert not ended_links
 
 
 async def test_reports_resume_after_those_that_the_native_path_has_sent(v, calls):

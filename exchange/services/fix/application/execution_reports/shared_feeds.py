@@ -293,10 +293,27 @@ class SharedReportFeed:
         take_reports, forks = self._member.take_reports, self.shard.forks
         if take_reports is None or self._drop_copies or epoch != self.epoch or seq < self.seq:
             return False
-        if (forks and forks[-1].first_seq > self.seq) or not take_reports(self, records):
+        if forks and forks[-1].first_seq > self.seq:
             return False
-        self.seq = seq
+        try:
+            if not take_reports(self, records):
+                return False
+        except Exception as error:  # outermost: ends this feed's sessions, and not the shared link
+            self._abandon(error)
+        else:
+            self.seq = seq
         return True
+
+    def _abandon(self, error: Exception) -> None:
+        """End the feed's sessions without a commit, because a frame may be half reported.
+
+        As after a crash, each goes on from its last commit at its next logon.
+        """
+        for subscription in list(self._subscriptions.values()):
+            peer = subscription.reader.peer
+            peer.journal.abandon(error)
+            subscription.drop()
+            peer.fail(error)
 
     def _route(self, rows: list[ReportRow]) -> dict[ReportReader, list[ReportRow]]:
         """Sort reports by the sessions that they may concern. Drop copies get all of them."""
