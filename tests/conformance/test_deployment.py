@@ -21,7 +21,7 @@ from cli.inspection.config_files import problems_of
 from cli.local.ports import free_port
 from cli.security import pki
 from exchange.config import load_config
-from exchange.services.runtime.definition import service_names
+from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.settings import make_plan
 from tests.cli.commands.local.test_init import commands_of
 from tests.conformance.hosts import hosts
@@ -71,23 +71,35 @@ def test_outside_servers_reach_the_configurations(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("values", "has_copy"),
+    ("values", "database"),
     [
-        ("", True),
-        ("postgresql.url={home}", False),
-        ("servicesConfig.orders.database={home}", False),
-        ("servicesConfig.database={home}", False),
-        ("servicesConfig.orders.database=sqlite:////lockstep/data/orders.db", True),
-        ("postgresql.url={home},shards.s2.servicesConfig.orders.database={home}", False),
-        ("postgresql.url={home},shards.s2.servicesConfig.orders.database={home}2", True),
-        ("servicesConfig.database={home},shards.s2.servicesConfig.database={home}2", True),
+        ("", ""),
+        ("postgresql.url={home}", ""),
+        ("servicesConfig.orders.database={home}", ""),
+        ("servicesConfig.database={home}", ""),
+        ("servicesConfig.orders.database=sqlite:////data/orders.db", ""),
+        ("postgresql.url={home},shards.s2.servicesConfig.orders.database={home}2", "{home}2"),
+        ("servicesConfig.database={home},shards.s2.servicesConfig.database={home}2", "{home}2"),
+        (
+            "servicesConfig.orders.database={home},shards.s2.servicesConfig.database={home}2",
+            "{home}2",
+        ),
     ],
 )
-def test_a_shard_gets_a_copy_of_orders_only_if_that_can_take_over(values, has_copy):
-    flags = "--set-json", 'shards={"s2":{}}', "--set", values.format(home="postgresql://u@db/x")
-    maps = objects(render(*flags), "ConfigMap")
-    assert {"lockstep-orders", "lockstep-s2-audit"} <= maps.keys()
-    assert ("lockstep-s2-orders" in maps) == has_copy
+def test_a_shard_keeps_its_copy_of_orders_and_its_own_store(tmp_path, values, database):
+    home = "postgresql://u@db/x"
+    text = render("--set-json", 'shards={"s2":{}}', "--set", values.format(home=home))
+    table = tomllib.loads(objects(text, "ConfigMap")["lockstep-s2-orders"]["data"]["config.toml"])
+    plan = make_plan({"orders": load_service("orders")}, table, tmp_path)
+    assert plan.settings.orders.database == database.format(home=home)
+
+
+def test_a_shards_copy_of_orders_is_refused_the_database_of_home(capfd):
+    home = "postgresql://u@db/x"
+    values = f"postgresql.url={home},shards.s2.servicesConfig.orders.database={home}"
+    with pytest.raises(subprocess.CalledProcessError):
+        render("--set-json", 'shards={"s2":{}}', "--set", values)
+    assert "shards.s2.servicesConfig.orders.database" in capfd.readouterr().err
 
 
 @pytest.mark.parametrize(

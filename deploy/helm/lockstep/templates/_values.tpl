@@ -41,14 +41,18 @@ restore: {url: "", toTime: ""}
 {{- end }}
 {{- end }}
 
-{{/* Not empty if home's orders are in PostgreSQL and a shard has no such database of its own.
-Its copy of the service could then never take over. */}}
-{{- define "lockstep.lacksOrdersDatabase" }}
+{{/* The database of a further shard's copy of orders; "" for SQLite. It is never inherited, so the
+copy keeps its store when home's moves. */}}
+{{- define "lockstep.shardOrdersDatabase" }}
+{{- $given := dig .shard "servicesConfig" dict .root.Values.shards }}
+{{- $own := dig "orders" "database" ($given.database | default "") $given }}
 {{- $postgresql := .root.Values.postgresql }}
 {{- $shared := has "orders" $postgresql.services | ternary $postgresql.url "" }}
 {{- $home := coalesce (dig "orders" "database" "" .home.servicesConfig) $shared .home.servicesConfig.database | default "" }}
-{{- $own := coalesce (dig "orders" "database" "" .own.servicesConfig) .own.servicesConfig.database | default "" }}
-{{- if and (hasPrefix "postgres" $home) (or (eq $own $home) (not (hasPrefix "postgres" $own))) }}true{{ end }}
+{{- if and (hasPrefix "postgres" $own) (eq $own $home) }}
+  {{- fail (printf "shard %s has the orders database of the home shard; set shards.%s.servicesConfig.orders.database to one of its own" .shard .shard) }}
+{{- end }}
+{{- $own }}
 {{- end }}
 
 {{/* A Kubernetes quantity in bytes. */}}

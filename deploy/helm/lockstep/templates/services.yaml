@@ -5,8 +5,7 @@
 {{- $name := print $own.prefix $short }}
 {{- $run := list }}
 {{- range $group.run }}
-  {{- $isUseless := and (eq . "orders") (include "lockstep.lacksOrdersDatabase" (dict "root" $ "own" $own "home" $shards.s1)) }}
-  {{- if or (not $own.prefix) (and (has . $.Values.perShardServices) (not $isUseless)) }}{{ $run = append $run . }}{{ end }}
+  {{- if or (not $own.prefix) (has . $.Values.perShardServices) }}{{ $run = append $run . }}{{ end }}
 {{- end }}
 {{- $needs := dict "kafka" $.Values.kafka.brokers "consolidator" $own.servicesConfig.consolidator }}
 {{- if and $run (or (not (hasKey $needs $short)) (get $needs $short)) }}
@@ -58,9 +57,13 @@
       {{- $_ = merge $table (dict "store" (print $own.s3 "/history") "s3_endpoint" $.Values.s3.endpoint) }}
     {{- end }}
   {{- end }}
+  {{- $config = mergeOverwrite $config (deepCopy $own.servicesConfig) }}
+  {{- if and $own.prefix (has "orders" $run) }}
+    {{- $_ := set $config.orders "database" (include "lockstep.shardOrdersDatabase" (dict "root" $ "shard" $shard "home" $shards.s1)) }}
+  {{- end }}
   {{- include "lockstep.process" (dict "root" $ "name" $name "shard" $shard "tier" "service" "restore" $restore "spec" $group "secret" "services" "ports" $ports "publicTls" $publicTls "gatewaySecret" $gatewaySecret
     "command" (concat (list "exchange" "service" "run") $run)
-    "config" (mergeOverwrite $config (deepCopy $own.servicesConfig))) }}
+    "config" $config) }}
 {{- if not $group.storage }}
 ---
 apiVersion: autoscaling/v2
