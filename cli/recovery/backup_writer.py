@@ -23,7 +23,7 @@ from exchange.node.backup.venue_layout import (
     VenueBackup,
     VenueManifest,
 )
-from exchange.services.backup.stores import DATABASE, DUMP, LEFT_OUT, BackupItem
+from exchange.services.backup.stores import DATABASE, DUMP, HANDED_OVER, LEFT_OUT, BackupItem
 from storage.encryption.cipher import Cipher
 from storage.encryption.master_key import master_key
 
@@ -57,12 +57,20 @@ class VenueBackupWriter:
         self.dumped: set[str] = set()
         self.missing: list[str] = []
         self._failed_dumps: dict[str, str] = {}
+        self._handed_over: set[tuple[int, str]] = set()
+
+    def handed_over(self, number: int) -> set[str]:
+        """The services whose home store, as added so far, needs their store on a shard."""
+        return {service for shard, service in self._handed_over if shard == number}
 
     def add(self, shard: str, items: Iterable[BackupItem]) -> None:
         """Store the items of a shard's services."""
         for kind, service, name, content in items:
             if kind == LEFT_OUT:
                 self.leave_out(shard, f"{service}: {name}")
+                continue
+            if kind == HANDED_OVER:
+                self._handed_over.add((int(name), service))
                 continue
             file = "" if kind == DATABASE else f"{STORES}/{len(self._stores)}"
             if file:

@@ -37,8 +37,12 @@ def back_up_files(data: Path, target: Path) -> VenueBackup:
     writer = VenueBackupWriter(target, cipher.master.source if cipher else "")
     for number, (name, path) in enumerate(clusters.items()):
         stores = local_stores(path if number else data)
-        for service in services_with_state(stores):
-            writer.add_service(name, service, partial(stores.read, [service], writer.dumped))
+        read = partial(stores.read, lists_shards=not number and len(clusters) > 1)
+        services = services_with_state(stores)
+        for service in services:
+            writer.add_service(name, service, partial(read, [service], writer.dumped))
+        for service in sorted(writer.handed_over(number).difference(services)):
+            writer.miss(name, service, f"its whole state; it is not in {stores.data_dir}")
         writer.add(name, _configuration(stores))
     floors = {name: last_index(node) for name, node in nodes.items()}
     for number, node in enumerate(nodes.values()):

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from cli.framework.output import warn
 from cli.framework.verb import App
-from cli.inspection.cluster_view import ask_shards
+from cli.inspection.cluster_view import ask_shards, shards_of
 from cli.recovery.backup_writer import VenueBackupWriter
 from cli.recovery.local_backup import services_with_state
 from cli.recovery.service_config import configured_stores
@@ -55,8 +55,9 @@ class RemoteBackup(NamedTuple):
     def back_up(self) -> VenueBackup:
         """Copy the stores, then the logs. A ClientError ends the command."""
         views = self._views()
-        for number, (name, view) in enumerate(views.items()):
-            self._copy_stores(name, view, is_home=not number)
+        numbers = self._numbers(views)
+        for name, view in views.items():
+            self._copy_stores(name, numbers[name], view)
         self.writer.leave_out("", "services.toml, and the certificates and secrets that it names")
         self.writer.leave_out("", "the operators' own tokens; the token file has only their hashes")
         views = self._views()
@@ -73,13 +74,24 @@ class RemoteBackup(NamedTuple):
                 raise BackupError(f"{what} has no primary; see `exctl status`. No backup was made")
         return views
 
-    def _copy_stores(self, shard: str, view: ClusterView, *, is_home: bool) -> None:
-        writer = self.writer
+    def _numbers(self, views: dict[str, ClusterView]) -> dict[str, int]:
+        if "" in views:
+            return {"": 0}
+        home = next(iter(views.values()))
+        shards = self.app.drive(lambda: shards_of(self.app.connection, home))
+        if not shards:
+            raise BackupError("no node of the home shard listed the shards. No backup was made")
+        return {row.name: row.number for row in shards}
+
+    def _copy_stores(self, shard: str, number: int, view: ClusterView) -> None:
+        writer, is_home = self.writer, not number
+        lists_shards = is_home and bool(shard)
         # Those that cover all shards read this one too, but have their state at home.
         listed = self.app.drive(lambda: self._services(_primary(view)))
         registered = {one.name for one in (*listed.services, *listed.absent)}
         done = {name for name in service_names() if not is_home and load_service(name).spans}
         in_use = set() if is_home else self.app.drive(lambda: self._shard_stores(_primary(view)))
+        in_use |= writer.handed_over(number)  # a fork may have taken the record back
         copies = {name: load_service(name) for name in done & (registered | in_use)}
         done -= {name for name, one in copies.items() if one.stores_per_shard}
         skipped = done | STATELESS
@@ -94,7 +106,8 @@ class RemoteBackup(NamedTuple):
             for name in sorted(done.intersection(names) - STATELESS):
                 writer.leave_out(shard, f"{name}: {stores.data_dir / name}; {ONE_COPY}")
             for name in (x for x in names if x not in done):
-                writer.add_service(shard, name, partial(stores.read, [name], writer.dumped))
+                read = partial(stores.read, [name], writer.dumped, lists_shards=lists_shards)
+                writer.add_service(shard, name, read)
             writer.add(shard, (one.left_out() for one in named_files(stores)))
             done.update(names)
         agents = {
@@ -106,7 +119,8 @@ class RemoteBackup(NamedTuple):
             is_wanted = one.name not in {*done, *STATELESS} and one.state != "standby"
             if is_wanted and directory_id(one.instance) in agents:
                 agent = agents[directory_id(one.instance)]
-                writer.add_service(shard, one.name, partial(self._items, agent, one.name))
+                read = partial(self._items, agent, one.name, lists_shards=lists_shards)
+                writer.add_service(shard, one.name, read)
                 done.add(one.name)
         for name in sorted(done - skipped):
             active = (x for x in listed.services if x.name == name and x.state != "standby")
@@ -119,8 +133,10 @@ class RemoteBackup(NamedTuple):
                 why = f"no `{AGENT}` service runs in its process, and --services {here}"
                 writer.miss(shard, name, f"its whole state; {why}")
 
-    def _items(self, agent: str, service: str) -> Iterator[BackupItem]:
-        request = pb.ReadStoresRequest(services=[service], dumped=self.writer.dumped)
+    def _items(self, agent: str, service: str, *, lists_shards: bool) -> Iterator[BackupItem]:
+        request = pb.ReadStoresRequest(
+            services=[service], dumped=self.writer.dumped, lists_shards=lists_shards
+        )
         stream = self._stream(agent, StoreBackupServiceStub, request, ends_command=False)
         for head, content in _split(stream, "kind"):
             yield BackupItem(head.kind, head.service, head.name, content)

@@ -20,12 +20,14 @@ class ReadBackupResponse(_message.Message):
     def __init__(self, name: _Optional[str] = ..., data: _Optional[bytes] = ...) -> None: ...
 
 class ReadStoresRequest(_message.Message):
-    __slots__ = ("services", "dumped")
+    __slots__ = ("services", "dumped", "lists_shards")
     SERVICES_FIELD_NUMBER: _ClassVar[int]
     DUMPED_FIELD_NUMBER: _ClassVar[int]
+    LISTS_SHARDS_FIELD_NUMBER: _ClassVar[int]
     services: _containers.RepeatedScalarFieldContainer[str]
     dumped: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, services: _Optional[_Iterable[str]] = ..., dumped: _Optional[_Iterable[str]] = ...) -> None: ...
+    lists_shards: bool
+    def __init__(self, services: _Optional[_Iterable[str]] = ..., dumped: _Optional[_Iterable[str]] = ..., lists_shards: _Optional[bool] = ...) -> None: ...
 
 class ReadStoresResponse(_message.Message):
     __slots__ = ("kind", "service", "name", "data")

@@ -137,7 +137,7 @@ CONSUMERS = _add("runtime.consumer", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_D
 """Positions, which let retention free space. An unreadable one keeps every event."""
 SHARD_STORES = _add("runtime.shard_store", "node", OPAQUE)
 """By service: its copy on this shard stores rows that the home shard lacks, so backups need it.
-`exctl service forget` deletes it."""
+`exctl service forget` deletes it, once the home copy has taken the shard back."""
 COMMITS = _add("runtime.commits", "node", SKIPPED)
 """Under `SERVICE#PLACE`: how many commits the last writer at that host and path has made."""
 ROLLBACKS = _add("runtime.rollback", "node", OPAQUE)

@@ -50,7 +50,10 @@ class StoreBackupServicer:
 
     def _messages(self, request: pb.ReadStoresRequest) -> Iterator[pb.ReadStoresResponse]:
         left_out = (one.left_out() for one in named_files(self._stores))
-        for item in chain(self._stores.read(request.services, set(request.dumped)), left_out):
+        items = self._stores.read(
+            request.services, set(request.dumped), lists_shards=request.lists_shards
+        )
+        for item in chain(items, left_out):
             yield pb.ReadStoresResponse(kind=item.kind, service=item.service, name=item.name)
             yield from (pb.ReadStoresResponse(data=part) for part in item.content)
 

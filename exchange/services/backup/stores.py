@@ -11,12 +11,14 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from exchange.config.cold_config import SERVICES as COLD_SERVICES
+from exchange.errors import OperatorFault
 from exchange.files import postgres
 from exchange.files.live_copy import StoreError, read_tree, unreadable_files
 from exchange.services.backup.poolers import dump_directly
 from exchange.services.runtime.definition import load_service, service_names
 
 FILE, DUMP, DATABASE, LEFT_OUT = "file", "dump", "database", "left out"
+HANDED_OVER: Final = "handed over"
 
 PLACES: Final = {
     ("history", "store"): "",
@@ -34,6 +36,7 @@ class BackupItem(NamedTuple):
     Attributes:
         kind: FILE is named by its path in the service's directory. DATABASE says that the service
             uses the database of that name, and DUMP is its content. LEFT_OUT is a sentence.
+            HANDED_OVER names by its number a shard whose own store the service needs.
     """
 
     kind: str
@@ -85,8 +88,13 @@ class ServiceStores(NamedTuple):
                 return place / Path(name).relative_to(default)
         return self.data_dir / service / name
 
-    def read(self, services: Iterable[str], dumped: set[str]) -> Iterator[BackupItem]:
-        """The state of some services. `dumped` has the databases to skip, and is added to."""
+    def read(
+        self, services: Iterable[str], dumped: set[str], *, lists_shards: bool = False
+    ) -> Iterator[BackupItem]:
+        """The state of some services. `dumped` has the databases to skip, and is added to.
+
+        HANDED_OVER items come only with `lists_shards`.
+        """
         for service in services:
             url, places = self.database(service), self.elsewhere(service)
             if postgres.is_postgres(url):
@@ -98,6 +106,32 @@ class ServiceStores(NamedTuple):
                 raise StoreError(f"{service}.database is neither PostgreSQL nor SQLite")
             yield from self._files(service, places)
             yield from self.never_copied(service)
+            if lists_shards:
+                yield from self.handed_over(service)
+
+    def handed_over(self, service: str) -> list[BackupItem]:
+        """The shards that a home copy's store relies on. Raises StoreError."""
+        query = load_service(service).handed_over
+        url, path = self.database(service), self.path_of(service, SQLITE_FILE)
+        if query is None or not (postgres.is_postgres(url) or path.exists()):
+            return []
+        import sqlalchemy as sa
+
+        from exchange.services.runtime.state.store import Store, sqlite_url
+        from exchange.services.runtime.state.store_errors import short_cause
+
+        what = f"cannot read which shards {service} has handed over"
+        try:
+            engine = Store(service, url if postgres.is_postgres(url) else sqlite_url(path)).engine
+        except OperatorFault as error:
+            raise StoreError(f"{what}: {error}") from error
+        try:
+            with engine.connect() as db:
+                return [BackupItem(HANDED_OVER, service, str(one)) for one in sorted(query(db))]
+        except sa.exc.DBAPIError as error:
+            raise StoreError(f"{what}: {short_cause(error.orig)}") from error
+        finally:
+            engine.dispose()
 
     def never_copied(self, service: str) -> Iterator[BackupItem]:
         """The state of a service that no kind of backup has."""

@@ -2,6 +2,9 @@
 
 The hand-over is one transaction in the home store, which stops at its position and records that.
 It moves no rows, and only a rebuild of the home store takes it back.
+
+A record in the shard's log comes first, for a later home store that knows nothing of the hand-over.
+A fork can take that record back, so both stores write it again.
 """
 
 from __future__ import annotations
@@ -15,12 +18,12 @@ import sqlalchemy as sa
 from exchange.cancellation import cancel_until_done
 from exchange.client import ClientError
 from exchange.client.errors import Fault
-from exchange.model.store.namespaces import SHARD_STORES
 from exchange.model.versions.rules_version import RULES_12
 from exchange.services.orders.catalog import InstrumentCatalog
 from exchange.services.orders.config import Config
 from exchange.services.orders.follower import ShardFollower
 from exchange.services.orders.moves import HANDED_OVER, handed_over
+from exchange.services.orders.ownership import is_recorded, record_in_use
 from exchange.services.orders.remote_shard import CopyUnavailable, RemoteShard
 from exchange.services.orders.retention import raise_horizon
 from exchange.services.orders.schema import MIGRATIONS
@@ -33,6 +36,8 @@ from exchange.services.runtime.state.store import Store
 POLL_S = 1.0
 ALARM_S = 10.0
 """A copy that restarts within this time raises no alarm."""
+
+HAS_EARLIER_ROWS = "it has earlier rows than the home store, which a hand-over would hide"
 
 
 class ShardCoverage:
@@ -107,10 +112,13 @@ class ShardCoverage:
 
     async def _is_copy_in_use(self) -> bool:
         await self.shard.sync()
-        return bool(self.shard.directory.records.version(SHARD_STORES, self._ctx.name))
+        return is_recorded(self.shard, self._ctx.name)
 
     async def _is_copy_ready(self) -> bool:
-        """Whether the copy is current, and has exact rows for all events after this store's."""
+        """Whether the copy is current, and has exact rows for all events after this store's.
+
+        If so, the shard's log has its record.
+        """
         # Until the new rules are active, the venue may return to release 0.4.0 with this store.
         if min(x.directory.rules_version for x in (self.shard, self._ctx.home)) < RULES_12:
             return False
@@ -125,7 +133,10 @@ class ShardCoverage:
         except (CopyUnavailable, ClientError) as error:
             self.obstacle = error.why if isinstance(error, CopyUnavailable) else error.message
             return False
-        return state.progress.snapshot_seq <= self.follower.seq
+        if state.progress.snapshot_seq > self.follower.seq:
+            return False
+        self.obstacle = await record_in_use(self.shard, self._ctx.name)
+        return not self.obstacle
 
     def _mismatch(self, state: CopyState) -> str:
         """Rows must not move to a store that is less safe, or keeps them differently."""
@@ -133,6 +144,8 @@ class ShardCoverage:
             return "it has no PostgreSQL database, as the home copy has"
         if self._has_cold_storage != state.has_cold_storage:
             return "only one of it and the home copy has cold storage"
+        if state.is_in_use and state.progress.skipped_seq < self._store.gap(self.shard.number):
+            return HAS_EARLIER_ROWS
         return ""
 
     async def _hand_over(self) -> None:
@@ -155,6 +168,8 @@ class ShardCoverage:
         ctx, shard, answered_at = self._ctx, self.shard, time.monotonic()
         while True:
             problem = ""
+            if not is_recorded(shard, ctx.name):
+                problem = await shard.if_up(record_in_use(shard, ctx.name)) or ""
             try:
                 await self.sync(catch_up=False)
                 answered_at = time.monotonic()

@@ -1,10 +1,13 @@
-"""Which shard's copy of the service a store belongs to."""
+"""Which shard's copy of the service a store belongs to, and whether the venue relies on it."""
 
 from __future__ import annotations
 
 import sqlalchemy as sa
 
+from exchange.client import ClientError
+from exchange.model.store.namespaces import SHARD_STORES
 from exchange.services.orders.schema import MIGRATIONS, REFERENCE
+from exchange.services.runtime import Shard
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import CannotOpenStore
 
@@ -44,3 +47,18 @@ async def claim(store: Store, shard: int, *, is_sharded: bool) -> None:
 
     if owner_of(store) != shard or (is_sharded and _OWNER not in store.marks):
         await store.write(write)
+
+
+def is_recorded(shard: Shard, service: str) -> bool:
+    """Whether a shard's log says that its copy's store may have rows which home lacks."""
+    return bool(shard.directory.records.version(SHARD_STORES, service))
+
+
+async def record_in_use(shard: Shard, service: str) -> str:
+    """Commit the record that `is_recorded` reads. Returns why that failed; "" if it did not."""
+    try:
+        await shard.client.put_record(SHARD_STORES, service, b"")
+        await shard.sync()
+    except ClientError as error:
+        return f"cannot record in the shard's log that its store is in use: {error.message}"
+    return ""

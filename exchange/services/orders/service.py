@@ -12,6 +12,8 @@ from exchange.services.orders.config import Config
 from exchange.services.runtime import Context, Service
 
 if TYPE_CHECKING:
+    import sqlalchemy as sa
+
     from exchange.services.orders.catalog import InstrumentCatalog
     from exchange.services.orders.coverage import ShardCoverage
     from exchange.services.runtime.state.store import Store
@@ -74,22 +76,41 @@ async def _serve_shard(ctx: Context[Config], store: Store, catalog: InstrumentCa
     await ctx.serve_grpc(
         apis["OrderShardService"], servicer, apis["OrderHistoryService"], HomeOnlyServicer()
     )
-    ctx.spawn(servicer.keep_registered())
+    ctx.spawn(servicer.restore_record())
     ctx.spawn(servicer.keep_purging())
 
 
 def review(ctx: Context[Config]) -> Iterator[Finding]:
     """The shards whose copy runs, but cannot take over."""
+    from exchange.services.orders.coverage import HAS_EARLIER_ROWS
+
     for coverage in _COVERAGE.get(ctx, ()):
         if coverage.obstacle:
             name = coverage.shard.name
+            fix = (
+                f"in the services.toml of {name}, set grpc_listen.orders, and `database` and "
+                "[cold_storage] if the home shard has them"
+            )
+            if coverage.obstacle == HAS_EARLIER_ROWS:
+                fix = (
+                    "restore the home store that handed the shard over. Otherwise move the "
+                    "present one aside and keep it: a new one lists all that the copy has"
+                )
             yield Finding(
                 "services",
                 f"the home shard still stores the orders of {name}, in place of the copy there: "
                 f"{coverage.obstacle}",
-                f"in the services.toml of {name}, set grpc_listen.orders, and `database` and "
-                "[cold_storage] if the home shard has them",
+                fix,
             )
+
+
+def _handed_over(db: sa.Connection) -> set[int]:
+    import sqlalchemy as sa
+
+    from exchange.services.orders.moves import handed_over
+    from exchange.services.orders.schema import HORIZONS
+
+    return handed_over(db) if sa.inspect(db).has_table(HORIZONS.name) else set()
 
 
 SERVICE = Service(
@@ -99,6 +120,7 @@ SERVICE = Service(
     default=True,
     spans=True,
     splits=True,
+    handed_over=_handed_over,
     rebuilds=True,
     review=review,
     extra="sql",

@@ -98,6 +98,7 @@ class CopyState(msgspec.Struct, frozen=True):
         fork: `first_seq` of the shard's newest fork that the copy knows; 0 for none.
         lost_rows: how many rows its list of losses has.
         expired: orders that it keeps until the home copy deletes them, with their kind of horizon.
+        is_in_use: some home copy has handed the shard over to it.
     """
 
     progress: Progress
@@ -106,6 +107,7 @@ class CopyState(msgspec.Struct, frozen=True):
     has_database: bool
     has_cold_storage: bool
     expired: dict[int, str] = {}
+    is_in_use: bool = False
 
 
 class Deletion(msgspec.Struct, frozen=True):

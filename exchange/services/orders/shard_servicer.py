@@ -11,14 +11,14 @@ import msgspec
 import sqlalchemy as sa
 
 from exchange.api.v1 import order_history_service_pb2 as pb
-from exchange.client import ClientError, SeqNotAvailableError
+from exchange.client import SeqNotAvailableError
 from exchange.errors import NotServing, OperatorFault, invalid
-from exchange.model.store.namespaces import SHARD_STORES
 from exchange.rpc.call import Call
 from exchange.services.orders import records, retention
 from exchange.services.orders.catalog import InstrumentCatalog
 from exchange.services.orders.config import Config
 from exchange.services.orders.follower import ShardFollower
+from exchange.services.orders.ownership import is_recorded, record_in_use
 from exchange.services.orders.records import StoredOrder
 from exchange.services.orders.rewinding import derived_tables
 from exchange.services.orders.schema import LOST
@@ -39,7 +39,7 @@ from exchange.services.runtime.state.store import Store
 IN_USE = "in use"
 """The store's mark that a home copy has handed the shard over."""
 
-POLL_S, RETRY_S = 0.25, 10.0
+RETRY_S = 10.0
 
 
 class OrderShardServicer:
@@ -56,13 +56,18 @@ class OrderShardServicer:
         self._expired: dict[int, str] = {}
         self._lost_rows: int | None = None
 
+    @property
+    def _is_in_use(self) -> bool:
+        """A new or restored store lacks the mark until the home copy calls."""
+        return IN_USE in self._store.marks or is_recorded(self._ctx.home, self._ctx.name)
+
     async def follow(self) -> None:
         """Store the shard's events until cancelled."""
         self._ctx.home.pause_reports(is_paused=IN_USE not in self._store.marks)
         try:
             await self._follower.run()
         except SeqNotAvailableError as error:
-            if IN_USE in self._store.marks:
+            if self._is_in_use:
                 raise OperatorFault(
                     f"the order store ends at event {self._store.position.seq}, and the next ones "
                     "are pruned. Put the nodes' archive back, or restore a newer backup of the "
@@ -72,17 +77,13 @@ class OrderShardServicer:
             await self._store.move(_empty)  # no events were kept for it, and it has no reader
             raise
 
-    async def keep_registered(self) -> None:
-        """Keep a record in the shard's log while the store is in use, until cancelled."""
+    async def restore_record(self) -> None:
+        """Write the record of a store in use again, in case a fork has taken it back."""
         ctx = self._ctx
-        while True:
-            if IN_USE in self._store.marks and not ctx.records.version(SHARD_STORES, ctx.name):
-                try:
-                    await ctx.put_record(SHARD_STORES, ctx.name, b"")
-                except ClientError as error:
-                    ctx.log.warning("cannot record that the store is in use: %s", error.message)
-                    await asyncio.sleep(RETRY_S)
-            await asyncio.sleep(POLL_S)
+        while IN_USE in self._store.marks and not is_recorded(ctx.home, ctx.name):
+            if problem := await record_in_use(ctx.home, ctx.name):
+                ctx.log.warning("%s", problem)
+                await asyncio.sleep(RETRY_S)
 
     async def keep_purging(self) -> None:
         """Apply the retention until cancelled."""
@@ -93,7 +94,7 @@ class OrderShardServicer:
     async def purge(self, now_ns: int) -> None:
         """Delete what is too old for every home copy that has called since the last time."""
         wanted, self._retentions = self._retentions, set()
-        if IN_USE not in self._store.marks:  # its rows are also at home
+        if not self._is_in_use:  # its rows are also at home
             wanted = {Retention(self._ctx.config.unfilled_days, self._ctx.config.executed_days, 0)}
         if not wanted:
             return
@@ -131,6 +132,7 @@ class OrderShardServicer:
                 has_database=self._store.is_shared,
                 has_cold_storage=cold_of(db) is not None,
                 expired={} if asked.catch_up else self._expired,
+                is_in_use=IN_USE in self._store.marks,
             )
 
         state = await self._store.read(read)

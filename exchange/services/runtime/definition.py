@@ -48,6 +48,8 @@ class Service:
         splits: although it `spans`, a copy also runs on each other shard and covers that one; see
             `Context.is_shard_copy`. Without `spans`, it runs only as such a copy.
         stateless_copies: those copies store nothing.
+        handed_over: takes a connection to the home copy's store, and gives the numbers of the
+            shards whose copies have rows that it lacks. A backup needs those stores too.
     """
 
     run: Callable[[Any], Coroutine[Any, Any, None]]
@@ -70,6 +72,7 @@ class Service:
     before_move: Callable[[Any], None] | None = None
     splits: bool = False
     stateless_copies: bool = False
+    handed_over: Callable[[Any], Iterable[int]] | None = None
 
     @property
     def runs_per_shard(self) -> bool:

@@ -53,6 +53,14 @@ class SplitVenue:
             config["orders"] = {"wait_ms": 60_000} | config.get("orders", {})
             venue = self.rig.shards.get(name, self.rig)
             self.hosts[name] = await venue.start_services("orders", config=config)
+        if name in self.rig.shards:
+            await eventually(lambda: self._is_listed(name))
+
+    async def _is_listed(self, shard):
+        """A report is lost while the process reconnects to a node that has restarted."""
+        await self.hosts[shard].shared.link.report()
+        listed = await self.rig.shards[shard].admin.services()
+        return self.context(shard).state in {one.state for one in listed if one.name == "orders"}
 
     async def stop(self, name):
         runner = self.hosts[name].runners["orders"]

@@ -13,9 +13,8 @@ import sqlalchemy as sa
 from cli.recovery.move_stores import move_stores
 from exchange.api.v1 import order_history_service_pb2 as pb
 from exchange.api.v1.order_history_service_pb2_grpc import OrderShardServiceStub
-from exchange.model.store.namespaces import CONSUMERS, SHARD_STORES
+from exchange.model.store.namespaces import CONSUMERS
 from exchange.model.units import DAY_NS
-from exchange.node.backup.venue_layout import VenueBackup
 from exchange.node_api.servicers.runtime import runtime_servicer
 from exchange.services.orders import cold, coverage, remote_shard, retention, service, shard_reads
 from exchange.services.orders.schema import LINKS, MOVED, ORDERS
@@ -27,7 +26,6 @@ from exchange.services.runtime.state.rebuild_request import rebuild_everywhere
 from exchange.services.runtime.state.store import STATE
 from tests.cold_rig import END_NS, bucket
 from tests.conformance.postgres import postgres
-from tests.e2e.test_venue_backup import in_thread
 from tests.exchange.services.orders.split_rig import HOME, SPANNING, split_venue
 from tests.exchange.services.orders.test_order_history import trade
 from tests.exchange.services.test_sharded import take_down
@@ -53,10 +51,6 @@ async def hand_over(v, **config):
     await v.start("s2", **config)
     await v.handed_over("s2")
     await trade(v.rig, 2, "25", "XYZ")
-
-
-async def in_use(v):
-    await eventually(lambda: v.context("s2").records.version(SHARD_STORES, "orders"))
 
 
 async def sizes(v, request=FILLS, home=HOME):
@@ -288,7 +282,6 @@ async def test_a_copy_that_loses_its_store_after_pruning_says_what_is_missing(tm
 async def test_a_new_home_store_leaves_a_pruned_shard_to_the_copy_that_is_in_use(tmp_path):
     async with split_venue(tmp_path) as v:
         await hand_over(v)
-        await in_use(v)
         await rest(v, "last")  # the log keeps its last entry
         await v.compare(FILLS)
         await v.stop("s2")
@@ -299,23 +292,6 @@ async def test_a_new_home_store_leaves_a_pruned_shard_to_the_copy_that_is_in_use
         assert await refusal(v.call(HOME, FILLS)) == "ORDERS_INCOMPLETE"
         await v.start("s2")
         assert await sizes(v) == [1, 2]
-
-
-async def test_a_backup_needs_a_stopped_copy_until_it_is_forgotten(tmp_path):
-    async with split_venue(tmp_path) as v:
-        await hand_over(v)
-        await in_use(v)
-        await v.hosts.pop("s2").stop()
-        backup = "--endpoints", v.rig.shards["s1"].endpoint, "venue", "backup"
-
-        async def lacks_the_copy(place):
-            await in_thread(*backup, tmp_path / place, code=6)
-            left_out = VenueBackup(tmp_path / place).manifest.left_out
-            return any(one.startswith("shard s2, orders") for one in left_out)
-
-        assert await lacks_the_copy("first")
-        await consumer.forget_consumer(v.rig.shards["s2"].admin, "orders")
-        assert not await lacks_the_copy("second")
 
 
 async def test_a_copy_from_a_backup_older_than_the_log_says_what_to_do(tmp_path):
