@@ -241,16 +241,18 @@ class ListTradeHistoryResponse(_message.Message):
     def __init__(self, trades: _Optional[_Iterable[_Union[TradeHistoryRow, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., complete_since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class LostActivity(_message.Message):
-    __slots__ = ("fork_time", "order", "restored", "fill")
+    __slots__ = ("fork_time", "order", "restored", "fill", "arrived_in")
     FORK_TIME_FIELD_NUMBER: _ClassVar[int]
     ORDER_FIELD_NUMBER: _ClassVar[int]
     RESTORED_FIELD_NUMBER: _ClassVar[int]
     FILL_FIELD_NUMBER: _ClassVar[int]
+    ARRIVED_IN_FIELD_NUMBER: _ClassVar[int]
     fork_time: _timestamp_pb2.Timestamp
     order: OrderRecord
     restored: OrderRecord
     fill: FillRecord
-    def __init__(self, fork_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., order: _Optional[_Union[OrderRecord, _Mapping]] = ..., restored: _Optional[_Union[OrderRecord, _Mapping]] = ..., fill: _Optional[_Union[FillRecord, _Mapping]] = ...) -> None: ...
+    arrived_in: str
+    def __init__(self, fork_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., order: _Optional[_Union[OrderRecord, _Mapping]] = ..., restored: _Optional[_Union[OrderRecord, _Mapping]] = ..., fill: _Optional[_Union[FillRecord, _Mapping]] = ..., arrived_in: _Optional[str] = ...) -> None: ...
 
 class HistoryFork(_message.Message):
     __slots__ = ("shard", "fork_time", "last_order_id", "last_trade_id", "first_id")

@@ -141,9 +141,10 @@ def import_losses(
 
 def _take_parcel(lost: pb.LostActivity) -> str:
     """Remove and return the parcel that `LostTail` has noted for a lost arrival."""
-    parcel = "" if lost.order.order.reject_reason else lost.order.text
-    if parcel:
-        lost.order.text = ""
+    parcel = lost.arrived_in
+    lost.ClearField("arrived_in")
+    if lost.order.text and not lost.order.order.reject_reason:  # stored before it had a field
+        parcel, lost.order.text = lost.order.text, ""
     return parcel
 
 

@@ -29,8 +29,8 @@ class LostTail:
     They are the rows after its last kept event. Take the fills first.
 
     `kept` has that event for each shard that goes back now. A store that `is_shard_copy` lists
-    every lost arrival of a moved order, and the home copy then looks for its earlier row. For
-    that, the parcel is in the `text` of the listed order, which otherwise only a rejected one has.
+    every lost arrival of a moved order, and the home copy then looks for its earlier row by
+    the parcel in `arrived_in`.
     """
 
     def __init__(
@@ -111,7 +111,7 @@ class LostTail:
                     lost.restored.CopyFrom(show(earlier))
             is_listed_earlier = now.arrived_in and not lost.HasField("restored")
             if self._is_shard_copy and is_listed_earlier:
-                lost.order.text = now.arrived_in
+                lost.arrived_in = now.arrived_in
             if self._is_shard_copy or not is_listed_earlier:
                 rows.append(self._row(lost, -2 * abs(key) - (key < 0), now.ts_ns))
             self._parcels.update(filter(None, (now.arrived_in, now.left_in)))
