@@ -120,6 +120,10 @@ def test_a_store_of_0_4_0_keeps_every_row_through_the_hand_over_kills_and_a_rest
         refused = subprocess.run(released_orders(data), capture_output=True, text=True, check=False)
         assert "version 3" in refused.stderr
 
+    shutil.rmtree(data / "shards/s2/services/orders")
+    lacking = offline("venue", "backup", tmp_path / "lacking", "--data", data, code=6)
+    assert "shard s2, orders: its whole state" in lacking
+
     offline("venue", "restore", backup, "--data", new, "--port", 0)
     with venue(new) as exctl:
         assert listed(exctl, "fills") == later[1]
