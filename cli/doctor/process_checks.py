@@ -144,11 +144,12 @@ def databases(venue: ProcessReports) -> Iterator[Finding]:
 def lost_services(venue: ProcessReports) -> Iterator[Finding]:
     """Services send heartbeats. One finding per host, serious if one has no other copy."""
     lost, critical = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
-    for listed in venue.registries.values():
+    for shard, listed in venue.registries.items():
+        where = f" on {shard}" if shard else ""
         for row in (row for row in listed.services if row.state == "lost"):
             lost[host_of(row)].add(row.name)
             if any(alarm.severity == CRITICAL for alarm in alarms_of_service(row, listed.services)):
-                critical[host_of(row)].add(row.name)
+                critical[host_of(row)].add(row.name + where)
     fix = declared(REGISTRY, "lost").first_action
     for host, names in sorted(lost.items()):
         problem = f"these services on host {host} are lost (no heartbeat): {some_of(names)}"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cli.doctor.process_checks import ProcessReports, shard_copies
+from cli.doctor.process_checks import ProcessReports, lost_services, shard_copies
 from exchange.api.v1.runtime_service_pb2 import ListServicesResponse, ServiceStatus
 
 
@@ -18,3 +18,14 @@ def test_it_says_how_to_add_a_copy_of_a_service_that_runs_at_home():
     assert "shard s3 has no copy of orders" in finding.problem
     assert "`exchange service run orders backup` with the endpoints of s3" in finding.fix
     assert not finding.serious
+
+
+def test_a_lost_service_without_another_copy_is_named_with_its_shard():
+    registries = {
+        shard: ListServicesResponse(services=[ServiceStatus(name="orders", host=host, state=state)])
+        for shard, host, state in (("s1", "a", "running"), ("s2", "b", "lost"))
+    }
+
+    (finding,) = lost_services(ProcessReports({}, registries))
+
+    assert finding.problem.endswith("no other copy runs of orders on s2")
