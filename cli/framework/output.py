@@ -75,12 +75,15 @@ class Output:
             for row in rows:
                 self._write(_plain(row))
 
-    def items(self, name: str, rows: Sequence[Mapping[str, Any]]) -> None:
-        """Print a list of plain objects that all have the same keys."""
+    def items(self, name: str, rows: Sequence[Mapping[str, Any]], *, noun: str = "") -> None:
+        """Print a list of plain objects that all have the same keys.
+
+        `name` is its key in JSON. An empty table says "no NOUN", by default with that name.
+        """
         if self.is_table and rows:
             self.table(list(rows[0]), [list(row.values()) for row in rows])
         elif self.is_table:
-            warn(f"no {name}")  # its headings are not known either
+            warn(f"no {noun or name}")  # its headings are not known either
         elif self.form == JSON:
             self._write({name: rows})
         else:

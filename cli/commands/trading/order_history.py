@@ -119,9 +119,11 @@ async def find_order(
     return record
 
 
-def _show(app: App, name: str, rows: list[Any], cells: Callable[[Any], dict[str, object]]) -> None:
+def _show(
+    app: App, name: str, rows: list[Any], cells: Callable[[Any], dict[str, object]], noun: str = ""
+) -> None:
     if app.output.is_table:
-        app.output.items(name, list(map(cells, rows)))
+        app.output.items(name, list(map(cells, rows)), noun=noun)
     else:
         app.output.rows(name, rows, {})
 
@@ -244,7 +246,7 @@ def lost(app: App, member: str | None, account: str) -> None:
     found = app.run(
         lambda client: client.lost_activity(member=member or "", account=account), member=member
     )
-    _show(app, "lost orders or fills" if app.output.is_table else "lost", found, _lost_cells)
+    _show(app, "lost", found, _lost_cells, noun="lost orders or fills")
 
 
 def _lost_cells(row: LostActivity) -> dict[str, object]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
 from contextlib import suppress
 from copy import copy
 from functools import partial
@@ -159,7 +158,7 @@ class ClearingAgent:
         """The scan reads every balance, so a busy market defers it. Returns the next pause."""
         if (wait_s := self._next_scan - (began := time.monotonic())) > 0:
             return min(pause_s, wait_s)
-        scan = partial(_debt_alarms, partial(insolvency, real_assets(self._ctx.records)))
+        scan = partial(_debt_alarms, real_assets(self._ctx.records))
         for name, problem in (await self._keeper.look(scan)).items():
             self._ctx.alarm(name, problem)
         self._next_scan = began + max(DEBT_SCAN_S, (time.monotonic() - began) / DEBT_SCAN_SHARE)
@@ -305,10 +304,10 @@ class ClearingAgent:
         return outcome.error
 
 
-def _debt_alarms(insolvent: Callable[[ClearingBooks], str], books: ClearingBooks) -> dict[str, str]:
+def _debt_alarms(assets: set[str], books: ClearingBooks) -> dict[str, str]:
     return {
         **debt_alarms(books),
-        "insolvent": insolvent(books),
+        "insolvent": insolvency(assets, books),
     }
 
 

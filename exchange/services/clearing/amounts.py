@@ -28,7 +28,12 @@ def unit_size(instrument: Instrument) -> int:
 
 def value_at(instrument: Instrument, price: int) -> int:
     """The cash value of one base unit at a price."""
-    return (price - instrument.price_offset) * instrument.cash_scale
+    return value_of(instrument, 1, price)
+
+
+def value_of(instrument: Instrument, qty: int, notional: int) -> int:
+    """The cash value of some trades, from their net quantity and sum of price times quantity."""
+    return (notional - instrument.price_offset * qty) * instrument.cash_scale
 
 
 def text(amount: int, decimals: int = CASH_DECIMALS) -> str:

@@ -12,7 +12,7 @@ import sqlalchemy as sa
 
 from exchange.api.v1 import order_history_service_pb2 as pb
 from exchange.client import SeqNotAvailableError
-from exchange.errors import NotServing, OperatorFault, invalid
+from exchange.errors import NotServing, OperatorFault
 from exchange.rpc.call import Call
 from exchange.services.orders import records, retention
 from exchange.services.orders.catalog import InstrumentCatalog
@@ -34,6 +34,7 @@ from exchange.services.orders.shard_reads import (
 from exchange.services.runtime import Context, Position
 from exchange.services.runtime.cold.lists import cold_of
 from exchange.services.runtime.peers.order_history import HOME_ONLY
+from exchange.services.runtime.peers.shard_copies import decoded
 from exchange.services.runtime.state.store import Store
 
 IN_USE = "in use"
@@ -112,7 +113,7 @@ class OrderShardServicer:
     async def SyncOrderShard(
         self, request: pb.SyncOrderShardRequest, call: Call
     ) -> pb.SyncOrderShardResponse:
-        asked: SyncRequest = _decoded(request, SyncRequest)
+        asked: SyncRequest = decoded(request.document, SyncRequest, "SyncOrderShard")
         if asked.retention:
             self._retentions.add(asked.retention)
             if IN_USE not in self._store.marks:
@@ -141,7 +142,7 @@ class OrderShardServicer:
     async def ReadOrderShard(
         self, request: pb.ReadOrderShardRequest, call: Call
     ) -> pb.ReadOrderShardResponse:
-        asked, seq = _decoded(request, AnyRead), self._follower.seq
+        asked, seq = decoded(request.document, AnyRead, "ReadOrderShard"), self._follower.seq
 
         def read(db: sa.Connection) -> pb.ReadOrderShardResponse:
             return pb.ReadOrderShardResponse(
@@ -154,7 +155,7 @@ class OrderShardServicer:
     async def PurgeOrderShard(
         self, request: pb.PurgeOrderShardRequest, call: Call
     ) -> pb.PurgeOrderShardResponse:
-        asked: Deletion = _decoded(request, Deletion)
+        asked: Deletion = decoded(request.document, Deletion, "PurgeOrderShard")
 
         def delete(db: sa.Connection) -> None:
             if not cold_of(db):  # its indexes cannot be changed
@@ -175,13 +176,6 @@ class HomeOnlyServicer:
         raise NotServing(INCOMPLETE, HOME_ONLY)
 
     GetOrderRecord = ListOrderHistory = ListFills = ListTradeHistory = ListLostActivity = _refuse
-
-
-def _decoded(request: Any, kind: Any) -> Any:
-    try:
-        return msgspec.msgpack.decode(request.document, type=kind)
-    except msgspec.DecodeError as error:
-        raise invalid("document", f"cannot be read: {error}") from error
 
 
 def _longest(days: Iterable[int]) -> int:

@@ -16,6 +16,7 @@ from exchange.client.errors import read_fault
 from exchange.client.transport.streams import CallEndedError, read_message
 from exchange.errors import ClientFault
 from exchange.services.runtime import Position, Shard
+from exchange.services.runtime.peers.shard_copies import decoded
 from exchange.services.surveillance import watch_messages as wire
 from exchange.services.surveillance.detection.state import Market
 from exchange.services.surveillance.shard_watch import Report, Score
@@ -127,7 +128,7 @@ class RemoteWatch:
             self.close(f"no answer to {type(request).__name__}")
         if (data := answer.result()) is not None:
             try:
-                return wire.decoded(data, result)
+                return decoded(data, result, "WatchShard")
             except ClientFault as fault:
                 self.close(fault.message)
         raise CopyFailed(self.failure)

@@ -14,6 +14,7 @@ import msgspec
 
 from exchange.errors import ClientFault
 from exchange.services.runtime import Position
+from exchange.services.runtime.peers.shard_copies import decoded
 from exchange.services.surveillance.detection.outliers import OutlierModel
 from exchange.services.surveillance.detection.state import Market
 from exchange.services.surveillance.shard_watch import Report
@@ -96,14 +97,6 @@ def parts_of(message: WatchRequest | WatchResponse) -> Iterator[dict[str, Any]]:
         yield {"part": data[start : start + PART_BYTES], "more": start + PART_BYTES < len(data)}
 
 
-def decoded(data: bytes | bytearray, expected: Any) -> Any:
-    """A message or result of a type. Raises ClientFault."""
-    try:
-        return msgspec.msgpack.decode(data, type=expected)
-    except msgspec.DecodeError as error:
-        raise ClientFault("MALFORMED_MESSAGE", f"not a message of WatchShard: {error}") from error
-
-
 class PartJoiner:
     """Joins the parts of WatchShard's messages in one direction."""
 
@@ -122,4 +115,4 @@ class PartJoiner:
         if more:
             return None
         data, self._data = self._data, bytearray()
-        return decoded(data, self._expected)
+        return decoded(data, self._expected, "WatchShard")

@@ -17,6 +17,7 @@ from exchange.model.store.namespaces import INBOX, OUTBOX, RECEIVED
 from exchange.model.store.record_store import StoredRecord
 from exchange.model.store.shard_moves import InFlightDebit
 from exchange.model.store.shard_transfer import SHARD_OPERATOR
+from exchange.services.clearing.amounts import value_of
 from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import QueuedCommand
 from exchange.services.clearing.books.shard_events import book_id
@@ -152,7 +153,7 @@ def _count_side(
     """`bought` is an account's net quantity, its sum of price times quantity, and its fees."""
     qty, notional, fees = bought
     instrument, cash = books.market.instruments[key], books.shard_cash
-    value = (notional - instrument.price_offset * qty) * instrument.cash_scale
+    value = value_of(instrument, qty, notional)
     paid = fees if instrument.asset_class == AssetClass.FUTURE else value + fees
     cash.add((shard, account, instrument.currency), -paid)
     if instrument.base_asset:

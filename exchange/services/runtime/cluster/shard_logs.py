@@ -61,6 +61,13 @@ class ShardConnections:
         entry = shards.entries().get(shards.own) if shards.own != shards.home else None
         return entry.number if entry else 0
 
+    @property
+    def is_home(self) -> bool:
+        """Whether that cluster is the home shard of a sharded venue, which it then stays."""
+        shards = self._reference.directory.shards
+        entry = shards.entries().get(shards.own)
+        return entry is not None and not entry.number
+
     def all(self) -> list[ShardConnection]:
         """By number."""
         return [self.own, *self._others]

@@ -147,9 +147,10 @@ class ServiceHost:
 
     async def _split_on_joining(self) -> None:
         """Start the shard copies once `exctl shard add` has made this cluster a further shard."""
-        while not self.shared.logs.own_number:  # noqa: ASYNC110 - as `ShardConnections.follow`
+        logs = self.shared.logs
+        while not (logs.own_number or logs.is_home):  # noqa: ASYNC110 - as `logs.follow`
             await asyncio.sleep(LOOK_S)
-        for name, service in self._plan.services.items():
+        for name, service in self._plan.services.items() if logs.own_number else ():
             if service.splits and name in self.runners:
                 self.runners[name].restart()
             elif service.splits and not self._is_stopping:

@@ -180,9 +180,6 @@ class _ShardLink:
 
     def _stop(self, tap: _Tap) -> None:
         tap.restart(None)
-        self._unregister(tap)
-
-    def _unregister(self, tap: _Tap) -> None:
         taps = self._by_instrument(tap)
         taps[tap.instrument_id].discard(tap)
         if not taps[tap.instrument_id]:

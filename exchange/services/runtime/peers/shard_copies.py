@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import time
+from typing import Any
+
+import msgspec
 
 from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 from exchange.client import UnavailableError
 from exchange.client.calls.service import SERVICE_NOT_RUNNING, Api
 from exchange.client.errors import Fault
 from exchange.config.address import is_loopback
+from exchange.errors import ClientFault
 from exchange.files.hosts import this_host
 from exchange.services.runtime.shard import Shard
 
@@ -17,6 +21,14 @@ FRESH_S = 1.0
 
 class CopyOutOfReach(UnavailableError):
     """A shard's copy of a service runs, but listens only on the loopback of another host."""
+
+
+def decoded(data: bytes | bytearray, expected: Any, rpc: str) -> Any:
+    """A MessagePack document of a type, from another copy of the service. Raises ClientFault."""
+    try:
+        return msgspec.msgpack.decode(data, type=expected)
+    except msgspec.DecodeError as error:
+        raise ClientFault("MALFORMED_MESSAGE", f"not a message of {rpc}: {error}") from error
 
 
 class ShardCopy:

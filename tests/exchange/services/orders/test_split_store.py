@@ -16,7 +16,15 @@ from exchange.api.v1.order_history_service_pb2_grpc import OrderShardServiceStub
 from exchange.model.store.namespaces import CONSUMERS
 from exchange.model.units import DAY_NS
 from exchange.node_api.servicers.runtime import runtime_servicer
-from exchange.services.orders import cold, coverage, remote_shard, retention, service, shard_reads
+from exchange.services.orders import (
+    cold,
+    coverage,
+    imports,
+    remote_shard,
+    retention,
+    service,
+    shard_reads,
+)
 from exchange.services.orders.schema import LINKS, MOVED, ORDERS
 from exchange.services.runtime.cluster import consumer
 from exchange.services.runtime.cold.mover import ColdMover
@@ -469,5 +477,20 @@ async def test_only_services_may_read_a_copy_and_bad_documents_are_refused(tmp_p
         assert await refusal(read(v.rig.client("alice"), valid)) == "OPERATOR_REQUIRED"
         too_many = encode(shard_reads.Orders([1] * (shard_reads.ROWS_MAX + 1)))
         for document in (b"", valid[:-1], encode({"type": "Unknown"}), too_many):
-            assert await refusal(read(v.rig.admin, document)) == "INVALID_FIELD"
+            assert await refusal(read(v.rig.admin, document)) == "MALFORMED_MESSAGE"
         assert await sizes(v) == [1, 2]
+
+
+@pytest.mark.parametrize(
+    ("fields", "parcel", "text"),
+    [
+        ({"arrived_in": "s1/7"}, "s1/7", ""),
+        ({"order": {"text": "s1/7"}}, "s1/7", ""),
+        ({"order": {"text": "too large", "order": {"reject_reason": 1}}}, "", "too large"),
+    ],
+)
+def test_the_parcel_of_a_lost_arrival_is_read_in_both_stored_forms(fields, parcel, text):
+    lost = pb.LostActivity(**fields)
+
+    assert imports._take_parcel(lost) == parcel  # noqa: SLF001
+    assert (lost.HasField("arrived_in"), lost.order.text) == (False, text)
