@@ -9,7 +9,7 @@ from contextlib import ExitStack
 import psutil
 
 from cli.local.demo.starter_market import equity
-from cli.local.local_exchange import read_endpoint
+from cli.local.local_exchange import home_endpoint, read_endpoint
 from exchange.client import Client
 from exchange.services.runtime.definition import load_service
 from tests.bench.whole.programs import result_of, started
@@ -44,13 +44,11 @@ def _prepare_shard(venue, shard, load):
     symbol = shard.upper()
     venue.client.create_instrument(equity(symbol, "100"), shard=shard)
     venue.client.open_session(symbol)
-    data = venue.data if shard == SHARDS[0] else venue.data / "shards" / shard
-    endpoint = read_endpoint(data).endpoint
-    with Client(endpoint, routed=False, **credentials(venue.data)) as own:
-        own.pin()
-        for name in FUNDED:
-            own.adjust_cash(name, name, "USD", "1000000000000", reason="bench")
-            own.adjust_position(name, name, symbol, 10**9, price="100", reason="bench")
+    endpoint = read_endpoint(venue.data / "shards" / shard).endpoint
+    own = venue.client.shard(shard)
+    for name in FUNDED:
+        own.adjust_cash(name, name, "USD", "1000000000000", reason="bench")
+        own.adjust_position(name, name, symbol, 10**9, price="100", reason="bench")
     keys = [venue.client.create_api_key(member=name) for name in FUNDED]
     port = int(ouch_endpoint(endpoint, venue.data).rpartition(":")[2])
     logins = [f"{key.ouch_username}:{key.ouch_password}" for key in keys]
@@ -69,9 +67,7 @@ def _run(targets):
 
 def _cpu_s(venue):
     services = defaultdict(list)
-    with Client(
-        read_endpoint(venue.data).endpoint, routed=False, **credentials(venue.data)
-    ) as home:
+    with Client(home_endpoint(venue.data), routed=False, **credentials(venue.data)) as home:
         for row in home.services():
             services[row.pid].append(row.name)
     return {
