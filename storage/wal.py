@@ -71,6 +71,8 @@ _SALTED_NOTE_AT: Final = 32
 _BEGIN: Final = 64
 _FILLER: Final = b"".join(bytes([value]) * SECTOR_BYTES for value in range(0x80, 0xFF))
 """No UTF-8 text has a run of one of these bytes."""
+_FILL_BYTES: Final = 64 * 1024
+"""Of one write to a new file. Linux caches a longer one in a large folio, which flushes slower."""
 _CRC_BYTES: Final = 4
 _SALT_BYTES: Final = 8
 
@@ -387,7 +389,9 @@ class WriteAheadLog:
             raise
 
     def _create(self) -> None:
-        self._write(0, _filler(0, 2 * self._half_bytes))
+        filler = _filler(0, 2 * self._half_bytes)
+        for at in range(0, len(filler), _FILL_BYTES):
+            self._write(at, filler[at : at + _FILL_BYTES])
         flush_all(self._fd)
         fsync_directory(self._path.parent)
         self._begin_empty_laps()
