@@ -12,6 +12,7 @@ from confluent_kafka import Consumer, TopicPartition
 from exchange.model.versions.rules_version import RULES_9
 from exchange.node.market.active_rules import ActiveRules
 from exchange.protocols.itch import decode
+from exchange.services.fix.application.execution_reports.shared_feeds import SharedReportFeed
 from exchange.services.fix.application.execution_reports.tracker import ExecutionTracker
 from exchange.services.itch.receiver import FeedLost, Line, Receiver
 from exchange.services.runtime.state.checkpoint import read_checkpoint
@@ -58,6 +59,9 @@ async def test_connected_and_offline_drop_copies_get_a_news_and_every_later_repo
 
 
 async def test_a_session_keeps_its_orders_and_sends_nothing_lost_again(tmp_path, monkeypatch):
+    monkeypatch.setattr(
+        SharedReportFeed, "_take_records", lambda *_: False
+    )  # Python is held below.
     async with venue(tmp_path, "fix") as v:
         key = await v.api_key("alice")
         kept, late = [await Trader(v.endpoints["fix"], key, n).logon() for n in ("KEPT", "LATE")]
