@@ -20,7 +20,7 @@ from exchange.cancellation import cancel_until_done
 from exchange.client import ClientError, HistoryDivergedError
 from exchange.client.errors import Fault
 from exchange.model.store.namespaces import SESSION_SCOPES
-from exchange.protocols.fix.codec import fields, parse
+from exchange.protocols.fix.codec import Field, fields, parse
 from exchange.services.fix import restores
 from exchange.services.fix.application.execution_reports.tracker import is_session_of
 from exchange.services.fix.application.fields.values import decimal, price_text, scales
@@ -28,7 +28,7 @@ from exchange.services.fix.application.peer import newest_seq
 from exchange.services.fix.application.translation.quotes import QUOTE_TYPES, QuoteRequest
 from exchange.services.fix.config import Config
 from exchange.services.fix.store import (
-    LOST_REJECTIONS,
+    LOST_ORDERS,
     OUTDATED,
     SENDS_AHEAD,
     SessionStore,
@@ -90,6 +90,8 @@ class LostOrderFinder:
                     await self._complete(self._store.open(comp_id), row.member)
         except (ClientError, TakenOverError, *self._store.outages) as error:
             self._ctx.log.warning("cannot tell whether %s has lost an order: %s", comp_id, error)
+        except Exception:  # outermost: one session's fault must not restart the gateway
+            self._ctx.log.exception("the search for a lost order of %s failed", comp_id)
 
     async def _complete(self, journal: StoredJournal, member: str) -> None:
         """Add the lost order, if there is one, and drop the note. Raises ClientError."""
@@ -99,11 +101,12 @@ class LostOrderFinder:
         if not journal.notes(OUTDATED):  # Such a session must reset its numbers anyway.
             order = await self._find(journal, member)
         if order is not None:
+            request = self._main_fields(order)
+            answer = (17, order.exec_id), (37, order.order_id or "NONE")
             text = f"message {journal.next_in} was not stored, but reached the exchange: "
-            journal.log("event", text + self._described(order))
+            journal.log("event", text + fields(*request, *answer))
             journal.next_in += 1
-            if order.exec_type == api.EXEC_TYPE_REJECTED:
-                journal.notes(LOST_REJECTIONS).put(order.exec_id, 1)
+            journal.notes(LOST_ORDERS).put(order.exec_id, request)
         journal.set_sends_ahead(sends_ahead=False)
         journal.commit()
 
@@ -120,7 +123,7 @@ class LostOrderFinder:
             raise errors[0]
         return None
 
-    def _described(self, order: ExecutionReport) -> str:
+    def _main_fields(self, order: ExecutionReport) -> list[Field]:
         """The main fields of a NewOrderSingle, from the exchange's answer to it."""
         quantity = price = None
         if instrument := self._ctx.instrument_at(order.symbol, order.exec_id):
@@ -128,8 +131,7 @@ class LostOrderFinder:
             quantity = decimal(order.order_qty, qty_decimals)
             price = price_text(order.price, price_scale) if order.price else None
         names = (11, order.cl_ord_id), (1, order.account), (55, order.symbol)
-        answer = (17, order.exec_id), (37, order.order_id or "NONE")
-        return fields(*names, (54, order.side), (38, quantity), (44, price), *answer)
+        return [*names, (54, str(order.side)), (38, quantity), (44, price)]
 
 
 async def _unexplained_answer(

@@ -60,8 +60,8 @@ TOO_LOW = "too_low"
 """The topic of a note with the sequence number of the last Logon that was refused as too low."""
 SENDS_AHEAD = "sends_ahead"
 """The topic of a note that message `next_in` may be an order that the exchange already has."""
-LOST_REJECTIONS = "lost_rejections"
-"""The topic of notes, by ExecID, of rejections that answer such an order and are still to send."""
+LOST_ORDERS = "lost_orders"
+"""The topic of notes with such an order's main fields, under the ExecID of its unsent answer."""
 
 
 def _v1(op: Operations) -> None:

@@ -53,7 +53,7 @@ def resend_requests(power):
 
 @pytest.mark.parametrize(("terms", "answer"), [("", "150=0"), ("|59=2", "150=8")])
 async def test_it_is_logged_and_answered_and_not_asked_for(tmp_path, power, terms, answer):
-    async with venue(tmp_path, "fix", config=settings()) as v:
+    async with venue(tmp_path, "fix", config=settings(), secure=True) as v:
         fix = await trader(v)
         await crash_after_sending(v, power, fix, f"{ORDER}b{terms}")
         fix.send("35=F|11=c|41=a")
@@ -117,6 +117,21 @@ async def test_one_that_a_restore_has_voided_is_asked_for(tmp_path, power):
         await fix.expect("35=B|148=History forked")
         await fix.expect("150=0|11=b")
         assert resend_requests(power) == ["5"]
+
+
+async def test_it_is_rejected_if_a_restore_voids_it_once_it_is_found(tmp_path, power):
+    async with venue(tmp_path, "fix", config=settings()) as v:
+        fix = await trader(v)
+        point = v.fork_point()
+        await crash_after_sending(v, power, fix, ORDER + "b")
+        await restart(v, power, fix)
+        await eventually(lambda: events_in_log(power)[-1].startswith("message 4"))
+        await v.fork(point)
+        await v.rewound()
+        await fix.logon()
+        await fix.expect("35=B|148=History forked")
+        await fix.expect("150=8|11=b|38=10|58=not entered: lost when the exchange was restored")
+        await fix.expect_nothing_more()
 
 
 @pytest.mark.slow

@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import aclosing, suppress
-from typing import Protocol
+from typing import Protocol, cast
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
@@ -65,7 +65,7 @@ from exchange.services.fix.application.translation.order_ids import (
     stated_order_id,
 )
 from exchange.services.fix.application.translation.quotes import QuoteRequest
-from exchange.services.fix.store import LOST_REJECTIONS
+from exchange.services.fix.store import LOST_ORDERS
 from exchange.services.runtime import Shard
 from exchange.services.runtime.state.rewinding import known_forks, last_kept
 
@@ -121,7 +121,7 @@ class ExecutionTracker:
         # The `fork_seq` of each announced fork, by its `first_seq` plus the shard's `id_base`.
         self._announced_forks = peer.journal.notes("forks")
         self._restored_shards = peer.journal.notes(restores.TOPIC)
-        self._lost_rejections = peer.journal.notes(LOST_REJECTIONS)
+        self._lost_orders = peer.journal.notes(LOST_ORDERS)
         self._indexed_session_ids = set(self.order_sessions)
         for session_id in self._indexed_session_ids:
             member.owners.add(session_id, self)
@@ -321,6 +321,8 @@ class ExecutionTracker:
             request = self.answer(cl_ord_id, text)
             if request:
                 reject(peer, request, 0, text)
+        for request in self._pop_lost_orders(shard, fork.fork_seq):
+            reject(peer, request, 0, text)
 
     def _announce_gap(
         self, shard: Shard, *, restored_to: int | None = None, oldest_seq: int = 0
@@ -349,6 +351,8 @@ class ExecutionTracker:
         for cl_ord_id in self._ids_waiting_for(shard):
             self.answer(cl_ord_id, "outcome unknown")
             self._send_news("Outcome unknown", f"check request {cl_ord_id}")
+        for request in self._pop_lost_orders(shard, position):
+            self._send_news("Outcome unknown", f"check request {request[11]}")
         self.answered.set()
 
     def _send_news(self, headline: str, line: str) -> None:
@@ -423,7 +427,9 @@ class ExecutionTracker:
             while forks and forks[0].first_seq <= row.exec_id - id_base:
                 self._announce_fork(shard, forks.pop(0))
             original = originals.get(row.exec_id) if originals else None
-            if isinstance(row, PlainReport):
+            if self._lost_orders and row.exec_id in self._lost_orders:
+                self._on_lost_order(cast("AnyReport", row), terms_reports)
+            elif isinstance(row, PlainReport):
                 self._on_event(row, terms_reports, original)
             elif isinstance(row, pb.MassCancelReport):
                 self._on_mass_cancel(shard, row)
@@ -435,6 +441,27 @@ class ExecutionTracker:
             self._announce_fork(shard, fork)
         journal.advance(shard.number, max(position, stretch.seq))
         self.answered.set()
+
+    def _on_lost_order(
+        self, report: AnyReport, terms_reports: dict[int, pb.ExecutionReport]
+    ) -> None:
+        """Answer an order that a crash has kept out of the store."""
+        request = self._pop_lost_order(report.exec_id)
+        if report.exec_type == api.EXEC_TYPE_REJECTED:
+            reject(self.peer, request, report.reject_reason, report.text, event=report.exec_id)
+        else:
+            self._on_event(report, terms_reports, None)
+
+    def _pop_lost_order(self, exec_id: int) -> FixMessage:
+        request = FixMessage([(35, "D"), *self._lost_orders[exec_id]])
+        self._lost_orders.put(exec_id, None)
+        return request
+
+    def _pop_lost_orders(self, shard: Shard, after_seq: int) -> list[FixMessage]:
+        """Forget a shard's lost orders. Returns those whose answer came after an event."""
+        exec_ids = [x for x in self._lost_orders if self.peer.ctx.shard_at(x) is shard]
+        requests = {x - shard.id_base: self._pop_lost_order(x) for x in exec_ids}
+        return [request for seq, request in requests.items() if seq > after_seq]
 
     async def _query_originals(self, shard: Shard, rows: list[ReportRow]) -> dict[int, api.Order]:
         """Query the orders that waiting requests mean, where their reports do not say enough.
@@ -636,10 +663,6 @@ class ExecutionTracker:
         if is_rejected_order and report.session_id not in self.order_sessions:
             if peer.login.drop_copy and not is_duplicate:
                 self.reporter.report(report)
-            return
-        if report.exec_id in self._lost_rejections:  # The store lacks its request.
-            self._lost_rejections.put(report.exec_id, None)
-            self.reporter.report(report)
             return
         if not self._is_awaited(report):
             return
