@@ -10,6 +10,7 @@ A fork can take that record back, so both stores write it again.
 from __future__ import annotations
 
 import asyncio
+import itertools
 import time
 from contextlib import suppress
 
@@ -34,6 +35,9 @@ from exchange.services.runtime.shard import Diverged
 from exchange.services.runtime.state.store import Store
 
 POLL_S = 1.0
+POLLS_PER_SYNC = 5
+"""While a copy answers. Each query syncs for itself."""
+
 ALARM_S = 10.0
 """A copy that restarts within this time raises no alarm."""
 
@@ -164,14 +168,15 @@ class ShardCoverage:
         self._ctx.log.info("shard %s stores its orders after event %d", self.shard.name, last.seq)
 
     async def _watch(self) -> None:
-        """Keep the imports current, so that queries seldom wait for them."""
+        """Keep the record, the alarms and the imports current, so queries seldom wait for those."""
         ctx, shard, answered_at = self._ctx, self.shard, time.monotonic()
-        while True:
+        for poll in itertools.count():
             problem = ""
             if not is_recorded(shard, ctx.name):
                 problem = await shard.if_up(record_in_use(shard, ctx.name)) or ""
             try:
-                await self.sync(catch_up=False)
+                if not self.is_reachable or poll % POLLS_PER_SYNC == 0:
+                    await self.sync(catch_up=False)
                 answered_at = time.monotonic()
             except (CopyUnavailable, ColdUnavailable) as error:
                 self.is_reachable = False
