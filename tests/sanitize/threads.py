@@ -7,6 +7,7 @@ sanitizer sees locks, allocations and copies. The first report ends the run.
 from __future__ import annotations
 
 import sys
+import sysconfig
 from pathlib import Path
 
 from tests.sanitize.tree import LINKS, OUCH, build, run_tests
@@ -33,6 +34,10 @@ def main(arguments: list[str]) -> int:
         ("libtsan.so", "libstdc++.so"),
         ["-m", "slow or not slow", f"--deselect={TOO_LONG}", *(arguments or TESTS)],
         TSAN_OPTIONS=f"halt_on_error=1:suppressions='{SUPPRESSIONS}'",
+        # The sanitizer's dlopen ignores the search path that a wheel's library brings.
+        LD_LIBRARY_PATH=str(Path(sysconfig.get_path("platlib"), "pyeclib.libs")),
+        # Its vfork is a fork, after which gRPC would start threads in the child.
+        GRPC_ENABLE_FORK_SUPPORT="0",
     )
     print("ThreadSanitizer:", f"pytest ended with {status}" if status else "nothing was found")
     return status
