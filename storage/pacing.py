@@ -15,7 +15,7 @@ from typing import Final, TypeVar
 
 T = TypeVar("T")
 
-SLICE_S: Final = 100e-6
+SLICE_S: Final = 250e-6
 PAUSE_S: Final = 30e-6
 
 _thread = threading.local()
