@@ -144,7 +144,7 @@ class MarketCore:
         events_digest: running digest over all events up to there.
         leadership: what this node may answer now.
         on_batch: gets every batch in log order, before answers and feeds.
-        is_batch_awaited: whether that has a client which wants its reports at once.
+        is_batch_awaited: whether an OUCH session waits for its reports from `on_batch`.
         native: the native path, if this node has one.
         commands_by_path: those that this node has sequenced, under "native" and "python".
     """
@@ -237,7 +237,7 @@ class MarketCore:
         self.commands_by_path = {"native": 0, "python": 0}
         self._native_ts_ns = 0
         self._readers_review: asyncio.TimerHandle | None = None
-        self.is_batch_awaited: Callable[[], bool] = bool
+        self.is_batch_awaited: Callable[[], bool] = lambda: False
         self._why_python_only = parts.why_python_only
         self.native = native = None if parts.why_python_only else self._native_path(parts)
         charge = native.market.charge if native else None
