@@ -361,7 +361,7 @@ class OuchConnection(asyncio.Protocol):
         while True:
             await asyncio.sleep(1.5 * TICK_S - (time.monotonic() - offset_s + TICK_S / 2) % TICK_S)
             now = time.monotonic()
-            if self._proof and self._proof.principal() != self.origin.principal:
+            if self._proof and self._proof.has_changed(self.origin.principal, now):
                 self.end("the rights of this key have changed; log in again")
             try:
                 self._core.refuse_reads()
@@ -572,6 +572,7 @@ class OuchConnection(asyncio.Protocol):
         accept(stream.number)
         stream.is_live = True
         self._listener.fanout.add(self, self._reports)
+        self._core.catch_up()  # ends a long page, in which the first report would wait
 
     async def _checkpoint(self) -> None:
         with suppress(ExchangeError):  # the next login counts from an earlier one

@@ -22,6 +22,9 @@ from exchange.rpc.access.principal import Principal
 
 USERNAME_CHARS, PASSWORD_CHARS = 6, 10
 
+RECHECK_S = 0.9
+"""While no record changes, a login is checked so often, for expiry and revoked certificates."""
+
 
 def login_of(key: str, secret: str) -> tuple[str, str]:
     """The username and password of an API key. Both work in any case."""
@@ -51,6 +54,8 @@ class LoginCredentials:
         self._credentials = credentials
         self._peer: AuthContext = {"x509_pem_cert": [certificate]} if certificate else {}
         self._metadata = {PEER_KEY: address}
+        self._checked_changes = -1
+        self._check_due_s = 0.0
         if is_open and login.username and not login.password:
             self._metadata["lockstep-member"] = login.username
         else:
@@ -61,6 +66,15 @@ class LoginCredentials:
         authenticator = self._credentials.authenticator
         found = authenticator.principal(self._metadata, self._peer, is_operator_call=False)
         return found._replace(gateway="ouch")
+
+    def has_changed(self, principal: Principal, now_s: float) -> bool:
+        """Whether it now proves another principal. Raises as `principal` does."""
+        changes = self._credentials.keys.identities.records.changes
+        if changes == self._checked_changes and now_s < self._check_due_s:
+            return False
+        self._checked_changes = changes
+        self._check_due_s = now_s + RECHECK_S
+        return self.principal() != principal
 
 
 def _token(credentials: NodeCredentials, login: SoupLogin) -> str:

@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
+import time
+from types import SimpleNamespace
+from unittest import mock
+
 import pytest
 
 from exchange.config.node_config import NodeConfig, OuchConfig, check_config
 from exchange.errors import OperatorFault
+from exchange.node_api.ouch.connection import TICK_S
 from exchange.node_api.ouch.logins import login_of
 from exchange.rpc.access.permissions import MEMBER_ROLES, STAFF_ROLES
 from tests.ouch_rig import enter
@@ -33,6 +39,17 @@ async def test_only_traders_and_brokers_log_in(start):
     for wrong in (username, "wrong"), (username, ""), (username[:5], password), ("alice", ""):
         assert (await v.ouch(*wrong)).rejected == "A"
     assert not (await v.ouch(username.upper(), password.lower())).rejected
+
+
+async def test_expiry_ends_the_session_although_no_record_changes(start):
+    v = await start(secure=True)
+    made = await v.admin.create_api_key(member="alice", lifetime_s=3600)
+    alice = await v.ouch(made.ouch_username, made.ouch_password)
+    await alice.ask(enter("a"))
+    await asyncio.sleep(2 * TICK_S)  # the check that the login's own records have caused
+    later = SimpleNamespace(time=lambda: time.time() + 7200)
+    with mock.patch("exchange.rpc.access.identities.time", later):
+        assert "expired" in await alice.farewell()
 
 
 async def test_revocation_ends_the_session_and_all_of_it_is_logged(start):
