@@ -130,7 +130,7 @@ events to send stops."""
 OUCH_SESSIONS = _add("ouch.session", "node", CLOSED, DISK_FULL_PUT)
 """If unreadable, the session cannot be resumed. Log in to a new one."""
 SESSION_SCOPES = _add("fix.scope", "fix", OPAQUE, DISK_FULL_PUT)
-"""Lists each member's session scopes, under `MEMBER_ID/SCOPE`. `barrier` holds nothing."""
+"""Lists each member's session scopes, under `MEMBER_ID/SCOPE`."""
 LEASES = _add("runtime.lease", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)
 """If unreadable, it counts as held, and expires."""
 CONSUMERS = _add("runtime.consumer", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)

@@ -22,9 +22,9 @@ from exchange.services.fix.application.instruments.listings import ListingResolv
 from exchange.services.fix.application.native_path.shared import NativePath
 from exchange.services.fix.application.peer import FixLogin, FixPeer, newest_seq
 from exchange.services.fix.config import Config, SessionConfig
-from exchange.services.fix.lost_orders import LostOrderFinder
+from exchange.services.fix.lost_orders import LostOrderFinder, settle_gap
 from exchange.services.fix.schedule import FixSessionSchedule
-from exchange.services.fix.store import OUTDATED, SENDS_AHEAD, TOO_LOW, SessionStore, StoredJournal
+from exchange.services.fix.store import OUTDATED, TOO_LOW, SessionStore, StoredJournal
 from exchange.services.runtime import Context, Permission, Principal, Shard, require
 from exchange.services.runtime.peers.margin_feed import MarginFeed
 
@@ -114,16 +114,12 @@ class FixGateway:
             raise LogonRefusedError(
                 f"{comp_id} is a {row.begin_string} session; to change that send ResetSeqNumFlag=Y"
             )
-        elif not (resets or _is_first_logon_of_window(row.reset_s, user)):
-            self._refuse_if_in_doubt(logon, row.next_in)
-        journal = self.store.open(comp_id)
+        journal = self.lost_orders.open(comp_id)
         journal.begin_string = begin_string
         # On a shard that the session has never read, its reports start at this logon.
         for shard_number, seq in user.event_seqs.items():
             if shard_number and seq and not journal.position(shard_number):
                 journal.advance(shard_number, seq)
-        if journal.sends_ahead:
-            self.lost_orders.give_up(journal)
         if _is_first_logon_of_window(journal.reset_s, user):
             journal.reset()
         elif not resets and journal.notes(OUTDATED):
@@ -135,24 +131,17 @@ class FixGateway:
             )
         elif not resets and self._ctx.config.of(comp_id).guard_resets:
             _guard_reset(journal, whole_number(logon.get(34, "")) or 0)
-        self._logons.inc()
         return journal
-
-    def _refuse_if_in_doubt(self, logon: FixMessage, next_in: int) -> None:
-        """Refuse a Logon that would make the gateway ask for an order that may be live."""
-        is_next = whole_number(logon.get(34, "")) == next_in  # Then nothing has been lost.
-        if not is_next and self.store.has_note(logon[49], SENDS_AHEAD):
-            raise self._logon_error(
-                logon,
-                f"the gateway does not know yet whether message {next_in} reached the exchange; "
-                "try again shortly, or log on with ResetSeqNumFlag=Y",
-            )
 
     def application(
         self, user: FixLogin, session: FixSession, connection: FixConnection
     ) -> FixRequestDispatcher:
         """Create the dispatcher that handles an admitted session's application messages."""
         journal = cast("StoredJournal", session.journal)
+        if problem := settle_gap(journal, cast("FixMessage", connection.first.result())):
+            session.abort(problem)  # This Logout is in sequence, so the client may count it.
+        else:
+            self._logons.inc()
         peer = FixPeer(self._ctx, user, session, connection, journal, listings=self._listings)
         return FixRequestDispatcher(peer, self._members, self._margins, self.native)
 

@@ -1,80 +1,130 @@
 """Find the order that a FIX session had sent to the exchange, and not stored, before a crash.
 
 With `overlap_commit`, a session sends a new order ahead of its store only if everything before it
-is stored, including the note SENDS_AHEAD. So the store lacks at most one request that the exchange
-has. Its MsgSeqNum is the stored `next_in`, and its answer lies after the stored stream position.
+is stored, including its order session's note SENDS_AHEAD. So the store lacks at most one request
+that the exchange has. Its MsgSeqNum is the stored `next_in`, and its answer lies after the stored
+stream position.
 
-If the stream has an order of the session that no stored request explains, that number counts as
-received. The counterparty is then never asked for it, just as if it had been stored first.
+Whoever opens the session next turns each such note into a Doubt, which holds all that the search
+needs. A Doubt goes only when its search has ended, also if the session logs on meanwhile. What has
+happened to the sequence numbers by then decides only whether the order is counted as received.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Container
+from collections.abc import Mapping
 from contextlib import aclosing, suppress
+from typing import cast
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import ExecutionReport
-from exchange.cancellation import cancel_until_done
-from exchange.client import ClientError, HistoryDivergedError
+from exchange.client import ClientError, SeqNotAvailableError, UnavailableError
 from exchange.client.errors import Fault
-from exchange.model.store.namespaces import SESSION_SCOPES
-from exchange.protocols.fix.codec import Field, fields, parse
+from exchange.model.batches.event_scan import kinds_of
+from exchange.model.event import SessionChanged
+from exchange.protocols.fix.codec import FixMessage, fields, parse, whole_number
+from exchange.protocols.fix.connection import FixConnection
 from exchange.services.fix import restores
 from exchange.services.fix.application.execution_reports.tracker import is_session_of
-from exchange.services.fix.application.fields.values import decimal, price_text, scales
+from exchange.services.fix.application.fields.parties import single_values
+from exchange.services.fix.application.fields.values import (
+    SHORT_SALES,
+    code_of,
+    decimal,
+    price_text,
+    scales,
+)
 from exchange.services.fix.application.peer import newest_seq
 from exchange.services.fix.application.translation.quotes import QUOTE_TYPES, QuoteRequest
 from exchange.services.fix.config import Config
 from exchange.services.fix.store import (
-    LOST_ORDERS,
-    OUTDATED,
+    DOUBTS,
     SENDS_AHEAD,
+    Doubt,
+    LostOrder,
     SessionStore,
     StoredJournal,
     TakenOverError,
 )
 from exchange.services.runtime import Context, Shard
+from exchange.services.runtime.cluster.connections import PRIMARY
 
 SEARCHES_MAX = 16
 """Sessions whose streams are read at once."""
 LOGON_WAIT_S = 5.0
 """A Logon waits this long for its session's search, which then goes on without it."""
+RETRY_S = 2.0
+"""Between the attempts of a search that fails."""
+CLOSE_WAIT_S = 25.0
+"""A node needs up to 20 s to end a silent gateway link, and so to close its order sessions."""
 
 _RESENT_INSTEAD = frozenset({api.REJECT_REASON_DUPLICATE_CL_ORD_ID, api.REJECT_REASON_SYMBOL_MOVED})
 """An order with such a rejection has changed nothing, and its answer takes the request itself."""
-_RESTORED = Fault("FAILED_PRECONDITION", "HISTORY_DIVERGED", "the log went back without a fork")
+_SESSION_CHANGES = kinds_of(SessionChanged)
 
 
 class LostOrderFinder:
-    """Completes the stored FIX sessions that may lack an order. `connected` names those in use."""
+    """Completes the stored FIX sessions that may lack an order. `connections` are those in use."""
 
     def __init__(
-        self, ctx: Context[Config], store: SessionStore, connected: Container[str]
+        self, ctx: Context[Config], store: SessionStore, connections: Mapping[str, FixConnection]
     ) -> None:
-        self._ctx, self._store, self._connected = ctx, store, connected
+        self._ctx, self._store, self._connections = ctx, store, connections
+        self._unsearched: dict[str, set[int]] = {}  # the ids of order sessions, by SenderCompID
         self._searches: dict[str, asyncio.Task[None]] = {}
+        self._problems: dict[str, str] = {}
         self._turns = asyncio.Semaphore(SEARCHES_MAX)
 
     def start(self) -> None:
         """Search for all sessions, so that the log is complete also if one never logs on again."""
-        for comp_id in self._store.sessions_with_note(SENDS_AHEAD):
+        with_note = self._store.sessions_with_note
+        for comp_id in {*with_note(SENDS_AHEAD), *with_note(DOUBTS)}:
+            self.open(comp_id)
             self._search_of(comp_id)
+
+    async def retry(self) -> None:
+        """Repeat the searches that have failed, until cancelled."""
+        while True:
+            await asyncio.sleep(RETRY_S)
+            for comp_id in self._unsearched:
+                self._search_of(comp_id)
 
     async def wait_for(self, comp_id: str) -> None:
         """Wait a while for a session's search, if it needs one. One that failed is repeated."""
+        if comp_id in self._connections:
+            return
         with suppress(*self._store.outages):  # The logon meets the outage too, and reports it.
-            if comp_id not in self._connected and self._store.has_note(comp_id, SENDS_AHEAD):
-                await asyncio.wait([self._search_of(comp_id)], timeout=LOGON_WAIT_S)
+            if self._store.has_note(comp_id, SENDS_AHEAD):  # also after a failed commit
+                self.open(comp_id)
+        if comp_id in self._unsearched:
+            await asyncio.wait([self._search_of(comp_id)], timeout=LOGON_WAIT_S)
 
-    def give_up(self, journal: StoredJournal) -> None:
-        """End the search of a session whose Logon leads to no ResendRequest."""
-        if (search := self._searches.pop(journal.comp_id, None)) is not None:
-            cancel_until_done(search)
-        text = f"message {journal.next_in}, if it was sent, may be an order that this log lacks"
-        journal.log("event", text)
-        journal.set_sends_ahead(sends_ahead=False)
+    def open(self, comp_id: str) -> StoredJournal:
+        """Take over a session that is not connected, and note what its last connection has left.
+
+        The new Doubts are stored with the first change that would make them hard to work out.
+        """
+        journal = self._store.open(comp_id)
+        left_open = journal.notes(SENDS_AHEAD)
+        for session_id, opened_seq in list(left_open.items()):
+            shard = self._shard_of(session_id)
+            after_seq = max(opened_seq, journal.position(shard.number) if shard else 0)
+            doubt = Doubt(journal.next_in, opened_seq, after_seq, sorted(_stored_ids(journal)))
+            journal.doubts.put(session_id, doubt)
+            left_open.put(session_id, None)
+        if ids := {key for key, doubt in journal.doubts.items() if not doubt.is_unknowable}:
+            self._unsearched.setdefault(comp_id, set()).update(ids)
+        return journal
+
+    def _shard_of(self, session_id: int) -> Shard | None:
+        return next((one for one in self._ctx.shards if is_session_of(one, session_id)), None)
+
+    def _current(self, comp_id: str) -> StoredJournal | None:
+        """A session's journal, for use before the next `await`. None if it has been forgotten."""
+        if connection := self._connections.get(comp_id):
+            return cast("StoredJournal", connection.session.journal)
+        return self.open(comp_id) if self._store.session(comp_id) else None
 
     def _search_of(self, comp_id: str) -> asyncio.Task[None]:
         search = self._searches.get(comp_id)
@@ -83,89 +133,175 @@ class LostOrderFinder:
         return search
 
     async def _search(self, comp_id: str) -> None:
-        try:
-            async with self._turns:
-                row = self._store.session(comp_id)
-                if row is not None and comp_id not in self._connected:
-                    await self._complete(self._store.open(comp_id), row.member)
-        except (ClientError, TakenOverError, *self._store.outages) as error:
-            self._ctx.log.warning("cannot tell whether %s has lost an order: %s", comp_id, error)
-        except Exception:  # outermost: one session's fault must not restart the gateway
-            self._ctx.log.exception("the search for a lost order of %s failed", comp_id)
-
-    async def _complete(self, journal: StoredJournal, member: str) -> None:
-        """Add the lost order, if there is one, and drop the note. Raises ClientError."""
-        if not journal.sends_ahead:
-            return
-        order = None
-        if not journal.notes(OUTDATED):  # Such a session must reset its numbers anyway.
-            order = await self._find(journal, member)
-        if order is not None:
-            request = self._main_fields(order)
-            answer = (17, order.exec_id), (37, order.order_id or "NONE")
-            text = f"message {journal.next_in} was not stored, but reached the exchange: "
-            journal.log("event", text + fields(*request, *answer))
-            journal.next_in += 1
-            journal.notes(LOST_ORDERS).put(order.exec_id, request)
-        journal.set_sends_ahead(sends_ahead=False)
-        journal.commit()
-
-    async def _find(self, journal: StoredJournal, member: str) -> ExecutionReport | None:
-        """The answer to the lost order. Raises the first error if a shard may hide one."""
-        errors: list[ClientError] = []
-        for shard in self._ctx.shards:
+        """Make one attempt for each of a session's Doubts."""
+        log, problem = self._ctx.log, ""
+        session_ids = self._unsearched.get(comp_id, set())
+        for session_id in sorted(session_ids):
             try:
-                if answer := await _unexplained_answer(shard, journal, member):
-                    return answer
-            except ClientError as error:
-                errors.append(error)
-        if errors:
-            raise errors[0]
-        return None
+                async with self._turns:
+                    await self._resolve(comp_id, session_id)
+                session_ids.discard(session_id)
+            except (ClientError, TakenOverError, *self._store.outages) as error:
+                problem = str(error)
+            except Exception:  # outermost: one session's fault must not restart the gateway
+                log.exception("the search for a lost order of %s failed", comp_id)
+        if problem and problem != self._problems.get(comp_id):
+            self._problems[comp_id] = problem
+            log.warning("cannot tell yet whether %s has lost an order: %s", comp_id, problem)
+        if not session_ids:
+            for table in (self._unsearched, self._searches, self._problems):
+                table.pop(comp_id, None)
 
-    def _main_fields(self, order: ExecutionReport) -> list[Field]:
-        """The main fields of a NewOrderSingle, from the exchange's answer to it."""
-        quantity = price = None
+    async def _resolve(self, comp_id: str, session_id: int) -> None:
+        """Search one order session, and store the result. Raises ClientError."""
+        shard = self._shard_of(session_id)
+        if shard is None:
+            self._conclude(comp_id, session_id, None, is_unknowable=True)
+        elif not await shard.if_up(self._resolve_on(shard, comp_id, session_id)):
+            raise shard.outage()
+
+    async def _resolve_on(self, shard: Shard, comp_id: str, session_id: int) -> bool:
+        """Returns True, which `Shard.if_up` does not if the shard goes down."""
+        await shard.sync()
+        journal = self._current(comp_id)
+        if journal is None or (doubt := journal.doubts.get(session_id)) is None:
+            return True
+        order, is_unknowable = None, False
+        if shard.fork_of(doubt.after_seq):
+            pass  # The position lies after a fork, so every later order is void.
+        elif _was_restored(journal, shard, session_id, doubt):
+            is_unknowable = True
+        else:
+            member = self._store.session(comp_id).member
+            try:
+                await _wait_until_closed(shard, session_id, doubt)
+                order = await _unexplained_answer(shard, member, session_id, doubt)
+            except SeqNotAvailableError:
+                await shard.sync()
+                is_unknowable = not shard.fork_of(doubt.after_seq)
+        self._conclude(comp_id, session_id, order, is_unknowable=is_unknowable)
+        return True
+
+    def _conclude(
+        self, comp_id: str, session_id: int, order: ExecutionReport | None, *, is_unknowable: bool
+    ) -> None:
+        journal = self._current(comp_id)
+        if journal is None or (doubt := journal.doubts.get(session_id)) is None:
+            return
+        if order is not None:
+            request = self._request_of(order)
+            answer = (17, order.exec_id), (37, order.order_id or "NONE")
+            text = f"message {doubt.number} was not stored, but reached the exchange: "
+            journal.log("event", text + fields(*request, *answer))
+            journal.lost_orders.put(
+                order.exec_id, LostOrder(request, order.reject_reason, order.text)
+            )
+            if _is_next(journal, doubt):
+                journal.next_in += 1
+        if is_unknowable:
+            text = f"message {doubt.number}, if it was sent, may be an order that this log lacks"
+            journal.log("event", text)
+        kept = doubt._replace(is_unknowable=True) if is_unknowable else None  # for a News
+        journal.doubts.put(session_id, kept)
+        if journal.on_search_ended:
+            journal.on_search_ended()
+        if connection := self._connections.get(comp_id):
+            connection.flush()
+        else:
+            journal.commit()
+
+    def _request_of(self, order: ExecutionReport) -> list[tuple[int, str]]:
+        """The fields of a NewOrderSingle that the exchange's answer to it has."""
+        side = code_of(SHORT_SALES, order.flags) or str(order.side)
+        request = {11: order.cl_ord_id, 1: order.account, 55: order.symbol, 54: side}
         if instrument := self._ctx.instrument_at(order.symbol, order.exec_id):
             price_scale, qty_decimals = scales(instrument)
-            quantity = decimal(order.order_qty, qty_decimals)
-            price = price_text(order.price, price_scale) if order.price else None
-        names = (11, order.cl_ord_id), (1, order.account), (55, order.symbol)
-        return [*names, (54, str(order.side)), (38, quantity), (44, price)]
+            request[38] = decimal(order.order_qty, qty_decimals)
+            request[44] = price_text(order.price, price_scale) if order.price else ""
+        request |= single_values(order.tags, order.source)
+        return [(tag, text) for tag, text in request.items() if text]
+
+
+def settle_gap(journal: StoredJournal, logon: FixMessage) -> str:
+    """Keep a Logon from making the gateway ask for an order that may be live.
+
+    Returns why the Logon must be refused, or "". If nobody can tell any more what the missing
+    message was, it counts as received, and the counterparty gets a News about it.
+    """
+    doubts = [doubt for doubt in journal.doubts.values() if _is_next(journal, doubt)]
+    has_gap = logon.get(141) != "Y" and (whole_number(logon.get(34, "")) or 0) > journal.next_in
+    if not (doubts and has_gap):
+        return ""
+    if all(doubt.is_unknowable for doubt in doubts):
+        journal.next_in += 1
+        return ""
+    return (
+        f"the gateway does not know yet whether message {journal.next_in} reached the exchange; "
+        "try again shortly, or log on with ResetSeqNumFlag=Y"
+    )
+
+
+def _is_next(journal: StoredJournal, doubt: Doubt) -> bool:
+    """Whether the message in doubt is the one that the session expects next."""
+    return doubt.is_same_sequence and doubt.number == journal.next_in
+
+
+def _was_restored(journal: StoredJournal, shard: Shard, session_id: int, doubt: Doubt) -> bool:
+    """Whether the log has gone back without a fork, so that positions and ids mean nothing."""
+    was_announced = journal.notes("order_sessions").get(session_id) != doubt.opened_seq
+    return was_announced or shard.number in journal.notes(restores.TOPIC)
+
+
+async def _wait_until_closed(shard: Shard, session_id: int, doubt: Doubt) -> None:
+    """Wait until the engine refuses an order session's commands. Raises ClientError.
+
+    Until then, the kernel of a killed gateway may still deliver an order.
+    """
+    with suppress(TimeoutError):
+        async with asyncio.timeout(CLOSE_WAIT_S):
+            await _is_closed(shard, session_id, doubt.after_seq)
+            return
+    # The gateway may have crashed after it read past the close, and before it heard of it.
+    # That is rare, and this read can be long.
+    with suppress(SeqNotAvailableError):
+        if await _is_closed(shard, session_id, doubt.opened_seq, doubt.after_seq):
+            return
+    message = f"its order session {session_id} is still open"
+    raise UnavailableError(Fault("UNAVAILABLE", "SESSION_OPEN", message))
+
+
+async def _is_closed(
+    shard: Shard, session_id: int, after_seq: int, end_seq: int | None = None
+) -> bool:
+    """Whether a range of events closes an order session. Without an end, this waits for that."""
+    pages = shard.events(after_seq, kinds=_SESSION_CHANGES, only=_SESSION_CHANGES, prefer=PRIMARY)
+    async with aclosing(pages):
+        async for page in pages:
+            for batch in page.batches:
+                for record in batch.of_kinds(_SESSION_CHANGES):
+                    change = cast("SessionChanged", record.event)
+                    if change.session_id == session_id and not change.is_open:
+                        return True
+            if end_seq is not None and page.position.seq >= end_seq:
+                break
+    return False
 
 
 async def _unexplained_answer(
-    shard: Shard, journal: StoredJournal, member: str
+    shard: Shard, member: str, session_id: int, doubt: Doubt
 ) -> ExecutionReport | None:
-    """A shard's answer to an order of the session that the store lacks. Raises ClientError."""
-    order_sessions = journal.notes("order_sessions").items()
-    opened = [(seq, number) for number, seq in order_sessions if is_session_of(shard, number)]
-    if not opened:
-        return None
-    opened_seq, session_id = max(opened)  # Only the newest was open.
-    if shard.is_down:
-        raise shard.outage()
-    # This write commits after every order that the shard has taken, so their answers are known.
-    await shard.client.put_record(SESSION_SCOPES, "barrier", b"{}")
+    """The answer to an order of a closed order session that the store lacks. Raises ClientError."""
     end_seq = await newest_seq(shard.client, member)
-    if shard.number in journal.notes(restores.TOPIC):  # The position and the ids mean nothing.
-        raise ClientError(_RESTORED)
-    stored_ids = _stored_ids(journal)
-    start_seq = max(journal.position(shard.number) + 1, opened_seq)
-    try:
-        async with aclosing(shard.client.execution_pages(start_seq, member=member)) as pages:
-            async for page in pages:
-                for row in page.reports:
-                    is_own = row.session_id == session_id
-                    if is_own and _answers_new_order(row) and row.cl_ord_id not in stored_ids:
-                        row.exec_id += shard.id_base
-                        return row
-                if page.seq >= end_seq:
-                    break
-    except HistoryDivergedError as error:
-        if not error.fork_seq:
-            raise
-        # The position lies after a fork, so every later order is void.
+    stored_ids = set(doubt.stored_ids)
+    async with aclosing(shard.client.execution_pages(doubt.after_seq + 1, member=member)) as pages:
+        async for page in pages:
+            for row in page.reports:
+                is_own = row.session_id == session_id
+                if is_own and _answers_new_order(row) and row.cl_ord_id not in stored_ids:
+                    row.exec_id += shard.id_base
+                    return row
+            if page.seq >= end_seq:
+                break
     return None
 
 

@@ -62,6 +62,7 @@ async def run(ctx: Context[Config]) -> None:
             await shard.if_up(watch.check())
             ctx.spawn(watch.run())
         gateway.lost_orders.start()
+        ctx.spawn(gateway.lost_orders.retry())
         listener = ctx.listen(ctx.config.listen, usual_port=9878)
         await ctx.serve_grpc(DESCRIPTOR.services_by_name["FixService"], FixServicer(gateway))
         ctx.spawn(gateway.prune())

@@ -23,6 +23,7 @@ class FixServicer:
     def __init__(self, gateway: FixGateway) -> None:
         self._store = gateway.store
         self._acceptor = gateway.acceptor
+        self._lost_orders = gateway.lost_orders
 
     async def ListFixSessions(
         self, request: pb.ListFixSessionsRequest, call: Call
@@ -40,14 +41,15 @@ class FixServicer:
         if request.forget:
             self._store.delete(name)
             return pb.ResetFixSessionResponse()
-        journal = self._store.open(name)
+        journal = self._lost_orders.open(name)
         next_in, next_out = request.next_in or journal.next_in, request.next_out or journal.next_out
         if not (request.next_in or request.next_out):
             journal.reset()
         elif next_out < journal.next_out:
             journal.reset(next_in, next_out)
         else:
-            journal.next_in, journal.next_out = next_in, next_out
+            journal.set_next_in(next_in)
+            journal.next_out = next_out
             journal.accept_numbers()
         journal.log("event", f"sequence numbers set by {call.principal.name}")
         journal.commit()

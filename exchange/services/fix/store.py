@@ -20,8 +20,9 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
+from functools import cached_property
 from types import SimpleNamespace
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 import sqlalchemy as sa
 from alembic.operations import Operations
@@ -59,9 +60,42 @@ Under the name "", it says that the store may also have lost whole sessions.
 TOO_LOW = "too_low"
 """The topic of a note with the sequence number of the last Logon that was refused as too low."""
 SENDS_AHEAD = "sends_ahead"
-"""The topic of a note that message `next_in` may be an order that the exchange already has."""
+"""The topic of notes that an open order session may get an order before it is stored.
+
+The key is the order session's id, and the value the event at which it was opened.
+"""
+DOUBTS = "doubts"
+"""The topic of the notes that those become after a crash: a Doubt under the same key."""
 LOST_ORDERS = "lost_orders"
-"""The topic of notes with such an order's main fields, under the ExecID of its unsent answer."""
+"""The topic of notes with a LostOrder, under the ExecID of its unsent answer."""
+
+
+class Doubt(NamedTuple):
+    """An order session that may have entered an order which the store lacks, as of the crash.
+
+    Attributes:
+        number: the MsgSeqNum of that order.
+        opened_seq: the event at which the order session was opened.
+        after_seq: the order's answer comes after this event.
+        stored_ids: the client order ids that stored requests explain.
+        is_same_sequence: the incoming number has been neither reset nor set since.
+        is_unknowable: the search has ended, because the exchange no longer has those events.
+    """
+
+    number: int
+    opened_seq: int
+    after_seq: int
+    stored_ids: list[str]
+    is_same_sequence: bool = True
+    is_unknowable: bool = False
+
+
+class LostOrder(NamedTuple):
+    """The fields of an order that the store lacked, and why it was rejected, if it was."""
+
+    request: list[tuple[int, str]]
+    reject_reason: int
+    text: str
 
 
 def _v1(op: Operations) -> None:
@@ -434,7 +468,8 @@ class StoredJournal:
         reset_s: when the sequences last started at 1.
         stored_next_in: `next_in` at the last commit.
         is_owned: it is certain, without a commit, that nobody has taken the session over.
-        sends_ahead: the session has the note SENDS_AHEAD, or gets it with the next commit.
+        sends_ahead: this connection may send a new order before it is stored.
+        on_search_ended: called when `doubts` or `lost_orders` has news for the counterparty.
     """
 
     def __init__(self, store: SessionStore, row: Any) -> None:
@@ -455,7 +490,8 @@ class StoredJournal:
         self._changes: dict[tuple[str, int], Any] = {}
         self._positions = self.notes("positions")
         self._cursors: dict[int, SharedStreamPosition] = {}
-        self.sends_ahead = bool(self.notes(SENDS_AHEAD))
+        self.sends_ahead = False
+        self.on_search_ended: Callable[[], None] | None = None
         self._abandoned_for: Exception | None = None
 
     def position(self, shard: int) -> int:
@@ -488,6 +524,20 @@ class StoredJournal:
             notes[key] = msgpack.decode(value)
         return notes
 
+    @cached_property
+    def doubts(self) -> SessionNotes:
+        """The notes of the topic DOUBTS."""
+        notes = self.notes(DOUBTS)
+        notes.update({session_id: Doubt(*value) for session_id, value in notes.items()})
+        return notes
+
+    @cached_property
+    def lost_orders(self) -> SessionNotes:
+        """The notes of the topic LOST_ORDERS."""
+        notes = self.notes(LOST_ORDERS)
+        notes.update({exec_id: LostOrder(*value) for exec_id, value in notes.items()})
+        return notes
+
     def log(self, direction: str, text: str) -> None:
         """Note a frame that is never resent, or an event."""
         self._entries.append((direction, text))
@@ -518,20 +568,26 @@ class StoredJournal:
         self.commit()
         self.accept_numbers()
         self._generation += 1
-        self.next_in, self.next_out, self.reset_s = next_in, next_out, int(time.time())
+        self.set_next_in(next_in)
+        self.next_out, self.reset_s = next_out, int(time.time())
         self.log("event", f"sequence numbers reset to in {next_in}, out {next_out}")
 
     def accept_numbers(self) -> None:
         """Drop the notes that refuse a logon for its sequence numbers."""
         for topic in (OUTDATED, TOO_LOW):
             self.notes(topic).put(0, None)
-        self.set_sends_ahead(sends_ahead=False)
 
-    def set_sends_ahead(self, *, sends_ahead: bool) -> None:
-        """Add or drop the note SENDS_AHEAD."""
-        if sends_ahead != self.sends_ahead:
-            self.sends_ahead = sends_ahead
-            self._changes[SENDS_AHEAD, 0] = 1 if sends_ahead else None
+    def set_next_in(self, next_in: int) -> None:
+        """Set the incoming number. If that changes it, finding a lost order no longer does."""
+        if next_in != self.next_in:
+            self.next_in = next_in
+            for session_id, doubt in list(self.doubts.items()):
+                self.doubts.put(session_id, doubt._replace(is_same_sequence=False))
+
+    def note_order_session(self, session_id: int, opened_seq: int | None) -> None:
+        """Add an order session's note SENDS_AHEAD, or with None drop it."""
+        if self.sends_ahead:
+            self._changes[SENDS_AHEAD, session_id] = opened_seq
 
     def abandon(self, error: Exception) -> None:
         """Give up the changes since the last commit: every further commit fails."""

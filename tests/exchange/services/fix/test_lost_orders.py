@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
+
 import pytest
 
+from exchange.api.v1.fix_service_pb2 import ResetFixSessionRequest
 from exchange.client import UnavailableError
+from exchange.client.channel.order_channel import OrderChannel
 from exchange.client.errors import Fault
 from exchange.native.loop import LOOP
 from exchange.native.topics import FIX as NATIVE
 from exchange.protocols.fix.codec import SOH
-from exchange.services.fix import lost_orders
+from exchange.services.fix import lost_orders, restores
 from exchange.services.fix.buffered_store import BufferedStore
 from tests.exchange.services.fix.power_switch import PowerSwitch, fix_log, restart, settings
 from tests.exchange.services.fix.rig import Trader
@@ -24,7 +28,18 @@ ORDER = "35=D|55=ABC|54=1|40=2|38=10|44=99|11="
 
 @pytest.fixture
 def power(monkeypatch):
+    monkeypatch.setattr(lost_orders, "RETRY_S", 0.05, raising=False)
     return PowerSwitch(monkeypatch, BufferedStore)
+
+
+@contextmanager
+def failing_search(monkeypatch):
+    async def fail(*_):
+        raise UnavailableError(Fault("UNAVAILABLE", "NO_PRIMARY", "an outage"))
+
+    with monkeypatch.context() as outage:
+        outage.setattr(lost_orders, "newest_seq", fail)
+        yield
 
 
 async def trader(v):
@@ -44,6 +59,10 @@ async def crash_after_sending(v, power, fix, order):
 
 def events_in_log(power):
     return [text.replace(SOH, "|") for kind, text in fix_log(power.store) if kind == "event"]
+
+
+def is_logged(power):
+    return any("reached the exchange: 11=b|" in text for text in events_in_log(power))
 
 
 def resend_requests(power):
@@ -82,16 +101,12 @@ async def test_it_has_its_number_after_a_reset_within_the_connection(tmp_path, p
 
 @pytest.mark.parametrize("resets", [False, True])
 async def test_no_resend_is_asked_for_while_it_is_in_doubt(tmp_path, power, monkeypatch, resets):
-    async def fail(*_):
-        raise UnavailableError(Fault("UNAVAILABLE", "NO_PRIMARY", "an outage"))
-
     async with venue(tmp_path, "fix", config=settings()) as v:
         fix = await trader(v)
         await crash_after_sending(v, power, fix, ORDER + "b")
-        with monkeypatch.context() as outage:
-            outage.setattr(lost_orders, "newest_seq", fail)
+        with failing_search(monkeypatch):
             await restart(v, power, fix)
-            with pytest.raises(ConnectionRefusedError):
+            with pytest.raises(ConnectionRefusedError, match="whether message 4 reached"):
                 await fix.logon()
             if resets:
                 await fix.logon(reset=True)
@@ -100,7 +115,175 @@ async def test_no_resend_is_asked_for_while_it_is_in_doubt(tmp_path, power, monk
         await fix.expect("150=0|11=b")
         await fix.expect_nothing_more()
         assert resend_requests(power) == ([] if resets else ["5"])
-        assert any(text.startswith("message 4") for text in events_in_log(power))
+        await eventually(lambda: is_logged(power))
+
+
+async def test_one_that_arrives_after_the_restart_is_not_asked_for(tmp_path, power, monkeypatch):
+    """The old order session stays open, as if the killed gateway's kernel were retransmitting."""
+    held, write = [], OrderChannel._write_frames  # noqa: SLF001
+
+    def hold(channel):
+        held.append((channel, channel._frames[:]))  # noqa: SLF001
+        channel._frames.clear()  # noqa: SLF001
+        power.is_off = True
+
+    monkeypatch.setattr(lost_orders, "LOGON_WAIT_S", 0.3)
+    async with venue(tmp_path, "fix", config=settings()) as v:
+        fix = await trader(v)
+        with monkeypatch.context() as packet_loss:
+            packet_loss.setattr(OrderChannel, "_write_frames", hold)
+            fix.send(ORDER + "b")
+            await eventually(lambda: held)
+            fix.connection.transport.abort()
+            await v.stop("fix")
+        await restart(v, power, fix)
+        with pytest.raises(ConnectionRefusedError):
+            await fix.logon()
+        for channel, frames in held:
+            channel._frames.extend(frames)  # noqa: SLF001
+            write(channel)
+        await eventually(lambda: is_logged(power))
+        await fix.logon()
+        await fix.expect("150=0|11=b")
+        assert resend_requests(power) == ["5"]
+
+
+async def test_an_order_session_may_have_closed_before_the_position(tmp_path, power, monkeypatch):
+    monkeypatch.setattr(lost_orders, "CLOSE_WAIT_S", 0.05, raising=False)
+    async with venue(tmp_path, "fix", config=settings()) as v:
+        fix = await trader(v)
+        power.points_left = 1
+        fix.send(ORDER + "b")
+        await eventually(lambda: power.is_off)
+        await v.stop("fix")
+        with failing_search(monkeypatch):
+            await restart(v, power, fix)
+            await v.client("bob").submit_order("ABC", "buy", 1, "90")
+            journal = power.store.open("ALICE")
+            journal.advance(0, v.node.core.last_seq)
+            journal.log("event", "read past the close")
+            journal.commit()
+            await v.restart("fix")
+        await fix.logon()
+        await fix.expect("150=0|11=b")
+        assert resend_requests(power) == ["4"]
+
+
+@pytest.mark.parametrize("attempt", ["bad reset", "higher next_out", "lower next_out"])
+async def test_the_doubt_stays_while_the_incoming_number_does(
+    tmp_path, power, monkeypatch, attempt
+):
+    async with venue(tmp_path, "fix", config=settings()) as v:
+        fix = await trader(v)
+        await crash_after_sending(v, power, fix, ORDER + "b")
+        with failing_search(monkeypatch):
+            await restart(v, power, fix)
+            if attempt == "bad reset":
+                with pytest.raises(ConnectionRefusedError, match="it must be 1"):
+                    await fix.logon((141, "Y"))
+            else:
+                fix.journal.next_in = next_out = 50 if attempt == "higher next_out" else 2
+                await v.admin.call(ResetFixSessionRequest(comp_id="ALICE", next_out=next_out))
+            with pytest.raises(ConnectionRefusedError):
+                await fix.logon()
+        await fix.logon()
+        await fix.expect("150=0|11=b")
+        assert resend_requests(power) == ["5"]
+
+
+async def test_it_is_logged_and_rejected_after_a_torn_commit(tmp_path, power, monkeypatch):
+    async with venue(tmp_path, "fix", config=settings()) as v:
+        fix = await trader(v)
+        await crash_after_sending(v, power, fix, f"{ORDER}b|59=2")
+        with failing_search(monkeypatch):
+            await restart(v, power, fix)
+            power.store.mark_outdated()
+        await v.restart("fix")
+        await fix.logon(reset=True)
+        await fix.expect("150=8|11=b")
+        await fix.expect_nothing_more()
+        assert is_logged(power)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_the_search_goes_on_after_a_reset(tmp_path, power, monkeypatch, restarts):
+    async with venue(tmp_path, "fix", config=settings()) as v:
+        fix = await trader(v)
+        await crash_after_sending(v, power, fix, f"{ORDER}b|59=2")
+        with failing_search(monkeypatch):
+            await restart(v, power, fix)
+            await fix.logon(reset=True)
+            await fix.ask(ORDER + "c", "150=0|11=c")
+            if restarts:
+                await fix.logout()
+                await v.restart("fix")
+            else:
+                await fix.expect_nothing_more()
+            assert power.store.session("ALICE").next_in == 4  # The lost order had that number.
+        await eventually(lambda: is_logged(power))
+        assert power.store.session("ALICE").next_in == 4
+        if restarts:
+            await fix.logon()
+        await fix.expect("150=8|11=b")
+        await fix.expect_nothing_more()
+
+
+async def test_a_failed_search_is_repeated_without_a_logon(tmp_path, power, monkeypatch, caplog):
+    async with venue(tmp_path, "fix", config=settings()) as v:
+        fix = await trader(v)
+        await crash_after_sending(v, power, fix, ORDER + "b")
+        with failing_search(monkeypatch):
+            await restart(v, power, fix)
+            await eventually(lambda: "whether ALICE has lost an order" in caplog.text)
+        await eventually(lambda: is_logged(power))
+
+
+@pytest.mark.slow
+async def test_a_dead_shard_of_an_earlier_connection_is_not_searched(tmp_path, power):
+    async with sharded(tmp_path, "fix", config=settings()) as v:
+        fix = await trader(v)
+        await fix.ask(ORDER.replace("ABC", "XYZ") + "x", "150=0")
+        await fix.logout()
+        await fix.logon()
+        await fix.ask(ORDER + "c", "150=0")
+        await fix.ask(ORDER + "d", "150=0")
+        await v.stop_shard("s2")
+        await eventually(lambda: v.context("fix").shard_of("XYZ").is_down)
+        power.is_off = True
+        fix.session.send("0", "")
+        await restart(v, power, fix)
+        await fix.logon()
+        await fix.ask(ORDER + "e", "150=0|11=e")
+
+
+async def test_after_a_restore_without_a_fork_its_outcome_is_unknown(tmp_path, power, monkeypatch):
+    async with venue(tmp_path, "fix", config=settings()) as v:
+        fix = await trader(v)
+        await crash_after_sending(v, power, fix, ORDER + "b")
+        with failing_search(monkeypatch):
+            await restart(v, power, fix)
+            power.store.note_for_all(restores.TOPIC, 0)
+            await v.restart("fix")
+        await fix.logon()
+        await fix.expect("35=B|148=Outcome unknown|58=check message 4, if it was a request")
+        await fix.expect("35=B|148=Reports may be missing")
+        assert not resend_requests(power)
+        assert "message 4, if it was sent, may be an order" in "".join(events_in_log(power))
+
+
+@pytest.mark.parametrize("side", "56")
+async def test_its_rejection_has_the_fields_of_any_other(tmp_path, power, side):
+    order = f"35=D|50=desk|142=NY|55=ABC|54={side}|40=2|38=10|44=99|59=2|5001=a,b|11="
+    async with venue(tmp_path, "fix", config=settings(routing_ids=True, echo_tags=[5001])) as v:
+        fix = await trader(v)
+        usual = await fix.ask(order + "usual", f"150=8|54={side}|57=desk|143=NY|5001=a,b")
+        await crash_after_sending(v, power, fix, order + "b")
+        await restart(v, power, fix)
+        await fix.logon()
+        lost = await fix.expect("150=8|11=b")
+        assert lost.tags == usual.tags
+        assert {tag for tag in lost if lost[tag] != usual[tag]} <= {9, 10, 11, 17, 34, 52, 60}
+        assert any(f"|54={side}|" in text for text in events_in_log(power))
 
 
 async def test_one_that_a_restore_has_voided_is_asked_for(tmp_path, power):

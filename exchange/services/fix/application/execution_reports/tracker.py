@@ -65,7 +65,6 @@ from exchange.services.fix.application.translation.order_ids import (
     stated_order_id,
 )
 from exchange.services.fix.application.translation.quotes import QuoteRequest
-from exchange.services.fix.store import LOST_ORDERS
 from exchange.services.runtime import Shard
 from exchange.services.runtime.state.rewinding import known_forks, last_kept
 
@@ -121,7 +120,7 @@ class ExecutionTracker:
         # The `fork_seq` of each announced fork, by its `first_seq` plus the shard's `id_base`.
         self._announced_forks = peer.journal.notes("forks")
         self._restored_shards = peer.journal.notes(restores.TOPIC)
-        self._lost_orders = peer.journal.notes(LOST_ORDERS)
+        self._lost_orders = peer.journal.lost_orders
         self._indexed_session_ids = set(self.order_sessions)
         for session_id in self._indexed_session_ids:
             member.owners.add(session_id, self)
@@ -134,6 +133,7 @@ class ExecutionTracker:
 
     def close(self) -> None:
         """Leave the member's indexes, after all tasks have ended."""
+        self.peer.journal.on_search_ended = None
         self.expect_nothing()
         while self._indexed_session_ids:
             session_id = self._indexed_session_ids.pop()
@@ -442,6 +442,21 @@ class ExecutionTracker:
         journal.advance(shard.number, max(position, stretch.seq))
         self.answered.set()
 
+    def report_searches(self) -> None:
+        """Send the results of searches for lost orders that reading the stream will not bring."""
+        peer, journal = self.peer, self.peer.journal
+        for exec_id, order in list(self._lost_orders.items()):
+            shard = peer.ctx.shard_at(exec_id)
+            if exec_id - shard.id_base <= journal.position(shard.number):
+                request = self._pop_lost_order(exec_id)
+                if order.reject_reason:  # An acknowledgement was sent when it was read.
+                    reject(peer, request, order.reject_reason, order.text, event=exec_id)
+        unknowable = {key: doubt for key, doubt in journal.doubts.items() if doubt.is_unknowable}
+        for session_id in unknowable:
+            journal.doubts.put(session_id, None)
+        for number in sorted({doubt.number for doubt in unknowable.values()}):
+            self._send_news("Outcome unknown", f"check message {number}, if it was a request")
+
     def _on_lost_order(
         self, report: AnyReport, terms_reports: dict[int, pb.ExecutionReport]
     ) -> None:
@@ -453,9 +468,14 @@ class ExecutionTracker:
             self._on_event(report, terms_reports, None)
 
     def _pop_lost_order(self, exec_id: int) -> FixMessage:
-        request = FixMessage([(35, "D"), *self._lost_orders[exec_id]])
+        implied = (1, self.peer.first_account())  # An order without an Account gets this one.
+        stated = [
+            (tag, text)
+            for tag, text in self._lost_orders[exec_id].request
+            if (tag, text) != implied
+        ]
         self._lost_orders.put(exec_id, None)
-        return request
+        return FixMessage([(35, "D"), *stated])
 
     def _pop_lost_orders(self, shard: Shard, after_seq: int) -> list[FixMessage]:
         """Forget a shard's lost orders. Returns those whose answer came after an event."""

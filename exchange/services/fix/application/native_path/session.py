@@ -78,7 +78,6 @@ class NativeSession:
     """
 
     __slots__ = (
-        "_overlaps",
         "_parent_handler",
         "_peer",
         "_senders",
@@ -141,19 +140,16 @@ class NativeSession:
         self.take_alone = partial(NATIVE.send_request, self)
         self._peer, self._parent_handler = peer, parents
         # With a shared database, the request's commit is also the fence between gateways.
-        self._overlaps = peer.config.overlap_commit and peer.journal.is_owned
+        peer.journal.sends_ahead = peer.config.overlap_commit and peer.journal.is_owned
         self._senders = list(orders.senders.values())
 
     def close(self) -> None:
-        """Free the templates. The next commit records that no request can be missing."""
-        self.journal.set_sends_ahead(sends_ahead=False)
+        """Free the templates."""
         self.request_templates.clear()
         self.report_templates.clear()
 
     def pass_on(self) -> None:
-        """Send what `take` has queued after the next commit, which also permits `take_alone`."""
-        if self._overlaps:
-            self.journal.set_sends_ahead(sends_ahead=True)
+        """Send what `take` has queued after the next commit."""
         for sender in self._senders:
             sender.send_queued()
 

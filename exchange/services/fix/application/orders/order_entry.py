@@ -93,6 +93,8 @@ class FixOrderEntry(FixRequestHandler):
         self._recovered = []
         await self.naming.choose(has_pending=bool(recovered))
         self._expect_answers(recovered)
+        peer.journal.on_search_ended = executions.report_searches
+        executions.report_searches()
         # All shards are followed before any is caught up, because the report of an order that has
         # moved to one shard waits until the others have been read.
         for shard in self.senders:

@@ -119,8 +119,10 @@ class ShardOrderSender:
             skip_bare_results=True,
         )
         carrier = await session.log_on()
+        session_id = carrier.logon.session_id
         try:
             self._executions.own(carrier.logon)
+            peer.journal.note_order_session(session_id, self._executions.order_sessions[session_id])
             await self._requeue_unanswered(carrier.epoch)
             self._must_check_all_ages = True
             self._carrier = carrier
@@ -132,6 +134,8 @@ class ShardOrderSender:
             self._log_interruption(error)
         finally:
             self._carrier = self.link_lane = None
+            # The commit that drops the note also stores every order that was sent.
+            peer.journal.note_order_session(session_id, None)
             carrier.leave()
         if not carrier.has_results:  # The next session may also end at once, so do not spin.
             await asyncio.sleep(RETRY_S / 10)
