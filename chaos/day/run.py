@@ -36,6 +36,7 @@ from chaos.day.venue import Shard, Venue
 from chaos.day.waiting import LOOK_S, PATIENCE_S, answer, obstacles, step, until
 from chaos.faults.fault import ExpectationFailed, FaultContext
 from chaos.rig.access import OPEN
+from chaos.rig.order_paths import FIX_SAMPLE, commands_by_path
 from chaos.rig.process import NodeDied
 from chaos.runs.report import DaySummary
 from exchange.client import ClientError, RefusedError, instrument
@@ -156,9 +157,11 @@ class TradingDayRun(DrillMarket):
             await self._set_phase(Phase.OPENING_AUCTION)
             await self._round(rounds[0])
             await self.cross("open")
+            await self._count_fix_requests()
             await self._set_phase(Phase.CONTINUOUS)
             for number, one in enumerate(rounds[1:]):
                 await self._round(one, with_move=number % MOVE_EVERY == 0)
+                await self._count_fix_requests()
             await self._survive_disasters()
             await self._set_phase(Phase.CLOSING_AUCTION)
             await self._last_round()
@@ -168,6 +171,10 @@ class TradingDayRun(DrillMarket):
             async with step("the last orders are answered"):
                 await asyncio.wait(sending)
         await self._amend_trades()
+
+    async def _count_fix_requests(self) -> None:
+        counted = await asyncio.to_thread(commands_by_path, self.venue.metrics, FIX_SAMPLE)
+        self.summary.fix_requests |= counted
 
     async def _set_phase(self, phase: Phase) -> None:
         self.tell(phase.name.lower().replace("_", " "))

@@ -193,13 +193,16 @@ class Venue:
         self.shards = [Shard(directory, place, number, cleanup) for number, place in places]
         self.home = self.shards[0]
         self.symbols = {symbol: shard for shard in self.shards for symbol in shard.first_symbols}
-        self.fix, self.web = (f"{LOOPBACK}:{port}" for port in free_ports(2))
+        self.fix, self.web, self.metrics = (f"{LOOPBACK}:{port}" for port in free_ports(3))
         home = {"endpoints": self.home.service_endpoints}
-        self._tables: Settings = {"fix": {"listen": self.fix}, "web": {"listen": self.web}}
+        self._tables: Settings = {
+            "fix": {"listen": self.fix, "overlap_commit": True},
+            "web": {"listen": self.web},
+        }
         self.gateways = ServiceProcess(
             directory / "gateways",
             ("fix", "web", "orders", *(("mirror", "shards") if shards > 1 else ())),
-            {**home, **self._tables},
+            {**home, "metrics_listen": self.metrics, **self._tables},
         )
         self.clearing = ServiceProcess(directory / "clearing", ("clearing",), home)
         self.services = [self.gateways, self.clearing, *(shard.feeds for shard in self.shards)]

@@ -15,16 +15,17 @@ from chaos.rig.process import NodeDied
 NATIVE, PYTHON = "native", "python"
 WAIT_S = 30.0
 SAMPLE = re.compile(r'^exchange_commands_total\{path="(\w+)"\} (\S+)$', re.MULTILINE)
+FIX_SAMPLE = re.compile(r'^lockstep_fix_requests_total\{.*path="(\w+)".*\} (\S+)$', re.MULTILINE)
 LASTING = re.compile(r'\w+ = "|the native ')
 """Reasons for the Python path that do not pass: a setting, or an extension that is not built."""
 
 
-def commands_by_path(metrics_address: str) -> Counter[str]:
-    """What a node has sequenced since its start; nothing for a release without the metric."""
+def commands_by_path(metrics_address: str, sample: re.Pattern[str] = SAMPLE) -> Counter[str]:
+    """What a process has counted since its start; nothing for a release without the metric."""
     with closing(HTTPConnection(metrics_address, timeout=WAIT_S)) as connection:
         connection.request("GET", "/metrics")
         text = connection.getresponse().read().decode()
-    return Counter({path: int(float(count)) for path, count in SAMPLE.findall(text)})
+    return Counter({path: int(float(count)) for path, count in sample.findall(text)})
 
 
 async def wait_native(cluster: Cluster) -> View:

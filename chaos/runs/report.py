@@ -38,6 +38,7 @@ class DaySummary:
         transfers, moves: of funds and of symbols between shards.
         lost: by disaster, the orders and trades that it lost after every interface had them.
         rows: how many each source holds: one per trade, or one per side that it may see.
+        fix_requests: by order path, the most that one run of the FIX gateway took.
     """
 
     seed: int
@@ -49,6 +50,7 @@ class DaySummary:
     moves: int = 0
     lost: dict[str, tuple[int, int]] = field(default_factory=dict)
     rows: dict[str, int] = field(default_factory=dict)
+    fix_requests: Counter[str] = field(default_factory=Counter)
     violations: list[Violation] = field(default_factory=list)
     seconds: float = 0.0
 
@@ -204,6 +206,7 @@ def day_table(summary: DaySummary) -> str:
             for name, (orders, trades) in summary.lost.items()
         ),
         ("orders", f"{summary.orders}"),
+        ("FIX requests by path", ", ".join(f"{n} {x}" for x, n in summary.fix_requests.items())),
         ("trades in the log", f"{summary.trades}"),
         *((f"  {name}", f"{count} rows") for name, count in summary.rows.items()),
         ("seconds", f"{summary.seconds:.1f}"),

@@ -25,6 +25,7 @@ async def test_every_source_agrees_with_the_log_and_a_false_one_is_caught(tmp_pa
 
     assert not summary.violations, day_table(summary)
     assert (summary.transfers, summary.moves) == (3, 1)
+    assert summary.fix_requests["native"], day_table(summary)
     assert tuple(source.name for source in day.sources) == SOURCES
     assert list(summary.lost) == ["promotion", "restore"]
     assert all(orders >= 16 and trades for orders, trades in summary.lost.values())
