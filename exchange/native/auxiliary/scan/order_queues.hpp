@@ -94,7 +94,7 @@ class OrderQueues {
 
   // Starts a copy of the orders as they are now. `copy_some` gives it in parts, and batches may be applied between.
   void begin_copy() {
-    copy_.emplace();
+    copy_ = Copy{};
     for (const auto& [instrument_id, book] : books) copy_->books.push_back(&book);
   }
 
