@@ -125,7 +125,8 @@ def _highest_rate(options, name, setup, load, p99_ms_max):
         return options.rate * holds_on_new_venue(options.rate)
     with running(options.builds[name], setup, options.directory) as venue:
         rate = _search(partial(holds, venue, PROBE_S), FIRST_RATES[load.protocol])
-    return _settle(holds_on_new_venue, rate)
+    # The sessions' start alone can lift a probe's p99 over a low limit, at any rate.
+    return _settle(holds_on_new_venue, rate or FIRST_RATES[load.protocol] / 4)
 
 
 def _highest_rates(options, p99_ms_max):
