@@ -26,7 +26,7 @@ from exchange.services.runtime.cluster.connections import (
 )
 
 LINGER_MS = 25
-QUIET_MS = 1000
+QUIET_MS = 500
 """Without a change of the directory or a call of `sync`, its position may be this old."""
 
 SNAPSHOT_S = 120.0
