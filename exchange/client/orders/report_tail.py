@@ -77,8 +77,13 @@ class _SplicedReportStream:
         self._caller, self._request, self._line = caller, request, caller.line
         self._stream: SharedStream | None = SharedStream(caller, request)
         self._tail: _TailLane | None = None
-        self._is_open = self.times_itself = False
+        self._is_open = False
         self._tail_from = self._streamed_to = 0
+
+    @property
+    def times_itself(self) -> bool:
+        """Whether the next read is from the tail, which may rightly return no page for long."""
+        return self._stream is None
 
     async def read(self) -> Any:
         if not self._is_open and (first := await self._open()):
@@ -89,7 +94,6 @@ class _SplicedReportStream:
                 self._stream.cancel()
                 self._stream, self._streamed_to = None, page.seq
             return page
-        self.times_itself = True
         tail = cast("_TailLane", self._tail)
         while (page := await tail.read(self._take_records)).seq < self._streamed_to:
             pass

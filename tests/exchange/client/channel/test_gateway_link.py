@@ -19,7 +19,7 @@ from exchange.client.errors import read_fault
 from exchange.client.messages import FeeSchedule
 from exchange.client.orders import report_tail
 from exchange.client.orders.carriers import SessionContext
-from exchange.client.transport import route
+from exchange.client.transport import route, streams
 from exchange.client.transport.caller import submit_plain
 from exchange.config.node_config import LimitsConfig, NodeConfig, TlsConfig
 from exchange.native.loop import why_unavailable
@@ -325,6 +325,35 @@ async def test_a_reader_that_falls_behind_misses_nothing(service, monkeypatch):
     reports = await read(pages, "j")
     assert "".join(one.cl_ord_id for one in reports) == "abcdefghij"
     assert [type(one) for one in (reports[0], reports[-1])] == [PlainReport, pb.ExecutionReport]
+
+
+@pytest.mark.parametrize("start_seq", [0, 1])
+async def test_a_tail_stays_open_while_no_page_comes_from_it(
+    venue, service, monkeypatch, start_seq
+):
+    """The native path takes a busy session's frames, so its reader may never get a page."""
+    client, taken = acting(service, ALICE), []
+
+    def take(epoch, seq, records):
+        taken.append(records)
+        return True
+
+    pages = report_tail.report_pages(
+        client, start_seq, member="", source_prefix="", take_records=take
+    )
+    while (await anext(pages)).seq < venue.node.core.last_seq:
+        pass
+    lanes = (await on_channel(service)).lanes
+    (tail,) = (one for one in lanes.values() if isinstance(one, report_tail._TailLane))
+    monkeypatch.setattr(streams, "SILENCE_S", 0.01)
+    reading = asyncio.create_task(read(pages, "never"))
+    await asyncio.sleep(0.1)
+
+    assert tail in lanes.values()
+    await submit_plain(client, order("a"))
+    await eventually(lambda: taken)
+    reading.cancel()
+    await asyncio.wait([reading])
 
 
 async def test_a_silent_tail_is_opened_again(service):
