@@ -50,9 +50,9 @@ class DaySummary:
     moves: int = 0
     lost: dict[str, tuple[int, int]] = field(default_factory=dict)
     rows: dict[str, int] = field(default_factory=dict)
-    fix_requests: Counter[str] = field(default_factory=Counter)
     violations: list[Violation] = field(default_factory=list)
     seconds: float = 0.0
+    fix_requests: Counter[str] = field(default_factory=Counter)
 
 
 @dataclass(slots=True)
