@@ -22,7 +22,7 @@ from exchange.rpc.access.principal import Principal
 
 USERNAME_CHARS, PASSWORD_CHARS = 6, 10
 
-RECHECK_S = 0.9
+RECHECK_S = 0.4
 """While no record changes, a login is checked so often, for expiry and revoked certificates."""
 
 
