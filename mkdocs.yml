@@ -57,10 +57,25 @@ nav:
       - trading/order-history.md
       - trading/itch.md
       - trading/kafka.md
-  - Running a venue:
+  - Handbook:
+      - handbook/start.md
+      - handbook/install.md
+      - handbook/go-public.md
+      - handbook/deposits.md
+      - handbook/daily-checks.md
+      - handbook/alerts.md
+      - handbook/upgrade.md
+      - handbook/renew.md
+      - handbook/host-died.md
+      - handbook/site-died.md
+      - handbook/restore.md
+      - handbook/full-disk.md
+      - handbook/money-missing.md
+      - handbook/shards.md
+      - handbook/kubernetes.md
+  - Markets and customers:
       - venue/venue.md
       - venue/editions.md
-      - venue/doctor.md
       - venue/administration.md
       - venue/instruments.md
       - venue/risk.md
@@ -73,22 +88,6 @@ nav:
       - venue/support.md
       - venue/brand.md
       - venue/security.md
-      - venue/encryption.md
-      - venue/operations.md
-      - venue/deployment.md
-      - venue/monitoring.md
-      - venue/latency.md
-      - venue/services.md
-      - venue/fix-operations.md
-      - venue/capacity.md
-      - venue/sizing.md
-      - venue/backup.md
-      - venue/cold-storage.md
-      - venue/cluster-changes.md
-      - venue/shards.md
-      - venue/regions.md
-      - venue/damaged-data.md
-      - venue/disaster-recovery.md
   - Back office:
       - back-office/clearing.md
       - back-office/defaults.md
@@ -134,6 +133,24 @@ nav:
       - reference/glossary.md
       - CHANGELOG.md
       - reference/compatibility.md
+      - Operations:
+          - reference/deployment.md
+          - reference/cluster.md
+          - reference/cluster-changes.md
+          - reference/services.md
+          - reference/fix-operations.md
+          - reference/shards.md
+          - reference/regions.md
+          - reference/doctor.md
+          - reference/monitoring.md
+          - reference/backup.md
+          - reference/disaster-recovery.md
+          - reference/damaged-data.md
+          - reference/encryption.md
+          - reference/sizing.md
+          - reference/capacity.md
+          - reference/latency.md
+          - reference/cold-storage.md
   - Internals:
       - CONTRIBUTING.md
       - internals/architecture.md

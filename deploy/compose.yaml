@@ -1,4 +1,4 @@
-# A TLS cluster with its services on one machine. docs/venue/deployment.md creates var/venue.
+# A TLS cluster with its services on one machine. docs/reference/deployment.md creates var/venue.
 name: lockstep
 
 x-process: &process

@@ -159,8 +159,8 @@ def records_page():
         "and writes records. Other namespaces are free for your own use: they stay on the home",
         "shard, and do not pass a full disk.",
         "",
-        "See [the mirror](../venue/shards.md#the-mirror),",
-        "[a full disk](../venue/operations.md#a-full-disk), [backups](../venue/backup.md) and",
+        "See [the mirror](../reference/shards.md#the-mirror),",
+        "[a full disk](../reference/cluster.md#a-full-disk), [backups](../reference/backup.md) and",
         "[records that cannot be read](../internals/formats.md#records-that-cannot-be-read).",
         "",
         *(f"| {' | '.join(cells)} |" for cells in (head.split(","), ["---"] * 8, *rows)),
@@ -170,7 +170,7 @@ def records_page():
 
 PAGES = {
     "../deploy/monitoring/alerts.yaml": rules_yaml,
-    "venue/monitoring.md": monitoring_page,
+    "reference/monitoring.md": monitoring_page,
     "reference/alarms.md": alarms_page,
     "reference/cli.md": cli_page,
     "reference/compatibility.md": compatibility_page,

@@ -16,10 +16,10 @@ from chaos.rig.access import OPERATOR
 from cli.local.up.detached import environment
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
-BACK_UP = "venue/backup.md", "Backing up"
-RESTORE = "venue/backup.md", "Restoring"
-PROMOTE = "venue/disaster-recovery.md", "Losing a site"
-FAIL_BACK = "venue/disaster-recovery.md", "Failing back"
+BACK_UP = "reference/backup.md", "Backing up"
+RESTORE = "reference/backup.md", "Restoring"
+PROMOTE = "reference/disaster-recovery.md", "Losing a site"
+FAIL_BACK = "reference/disaster-recovery.md", "Failing back"
 
 
 def commands(runbook: tuple[str, str], **places: Path) -> list[list[str]]:

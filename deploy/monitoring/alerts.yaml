@@ -21,7 +21,7 @@ groups:
           summary: "No node accepts orders"
           first_action: |-
             Run `exctl status`, and start the node that it names as having the complete log. If no node answers, start them all.
-          runbook: docs/venue/monitoring.md#lockstepnoleader
+          runbook: docs/reference/monitoring.md#lockstepnoleader
       - alert: LockstepTwoPrimaries
         expr: |-
           count by (job) (exchange_takes_commands == 1) > 1
@@ -31,7 +31,7 @@ groups:
           summary: "Two nodes of one cluster accept orders"
           first_action: |-
             Stop the nodes of one side.
-          runbook: docs/venue/monitoring.md#locksteptwoprimaries
+          runbook: docs/reference/monitoring.md#locksteptwoprimaries
       - alert: LockstepProcessDown
         expr: |-
           up{job=~"lockstep.*"} == 0
@@ -40,8 +40,8 @@ groups:
         annotations:
           summary: "A node or service process does not answer"
           first_action: |-
-            Under systemd, read its journal on its host, then `systemctl restart` that unit: `journalctl -u lockstep-node@NAME` for a node, `-u lockstep-services` for services, `-u lockstep-postgresql` for Patroni (port 8008). Otherwise read its log, and run `exchange up`. Rebuild a destroyed host with `exchange install`: see 'A lost host' in docs/venue/deployment.md.
-          runbook: docs/venue/monitoring.md#lockstepprocessdown
+            Under systemd, read its journal on its host, then `systemctl restart` that unit: `journalctl -u lockstep-node@NAME` for a node, `-u lockstep-services` for services, `-u lockstep-postgresql` for Patroni (port 8008). Otherwise read its log, and run `exchange up`. Rebuild a destroyed host with `exchange install`: see 'A lost host' in docs/reference/deployment.md.
+          runbook: docs/reference/monitoring.md#lockstepprocessdown
       - alert: LockstepTargetMissing
         expr: |-
           (
@@ -59,7 +59,7 @@ groups:
           summary: "A target or job is no longer scraped"
           first_action: |-
             Restore the target in the scrape file or in discovery. If it was retired, silence the alert for a day.
-          runbook: docs/venue/monitoring.md#locksteptargetmissing
+          runbook: docs/reference/monitoring.md#locksteptargetmissing
       - alert: LockstepMoneyMissing
         expr: |-
           lockstep_service_alarm{service="funding", alarm=~"shortfall|lost-payouts"} == 1
@@ -75,7 +75,7 @@ groups:
             {{- else if and (eq $labels.service "clearing") (match "^reconciliation$" $labels.alarm) }}List the differences with `exctl clearing reconcile`.
             {{- else if and (eq $labels.service "clearing") (match "^default-loss$" $labels.alarm) }}Get a deposit, or write the loss off with `exctl ledger move`.
             {{- end }}
-          runbook: docs/venue/monitoring.md#lockstepmoneymissing
+          runbook: docs/reference/monitoring.md#lockstepmoneymissing
       - alert: LockstepAuditTrailBroken
         expr: |-
           lockstep_service_alarm{service="audit", alarm=~"integrity|gap"} == 1
@@ -86,7 +86,7 @@ groups:
             {{- if and (eq $labels.service "audit") (match "^integrity$" $labels.alarm) }}Keep a copy of the store and the sealed segments, and tell compliance. Find the change with `exctl audit check`.
             {{- else if and (eq $labels.service "audit") (match "^gap$" $labels.alarm) }}List the gaps with `exctl audit trail --kind gap`, and tell compliance. Keep the nodes' logs and archive.
             {{- end }}
-          runbook: docs/venue/monitoring.md#lockstepaudittrailbroken
+          runbook: docs/reference/monitoring.md#lockstepaudittrailbroken
       - alert: LockstepSingleCopy
         expr: |-
           exchange_in_sync_copies < 2
@@ -96,7 +96,7 @@ groups:
           summary: "Only one copy of the log is in sync"
           first_action: |-
             Bring a standby back, or use the DR node with `exctl cluster mode spare`.
-          runbook: docs/venue/monitoring.md#lockstepsinglecopy
+          runbook: docs/reference/monitoring.md#lockstepsinglecopy
       - alert: LockstepReplicationLag
         expr: |-
           exchange_follower_lag_seconds > 0.1
@@ -106,7 +106,7 @@ groups:
           summary: "A follower lags by more than 100 ms"
           first_action: |-
             Check its disk, CPU and link. `exctl dr status` shows what a promotion would lose.
-          runbook: docs/venue/monitoring.md#lockstepreplicationlag
+          runbook: docs/reference/monitoring.md#lockstepreplicationlag
       - alert: LockstepDigestMismatch
         expr: |-
           max_over_time(exchange_alarm{alarm=~"STATE_DIFFERS_.*"}[15m]) == 1
@@ -115,7 +115,7 @@ groups:
           summary: "A follower computed a different state"
           first_action: |-
             Keep its directory, find the entry with `exctl digest --diff ENDPOINT DIR`, and restart it empty. Halt the market if two followers differ.
-          runbook: docs/venue/monitoring.md#lockstepdigestmismatch
+          runbook: docs/reference/monitoring.md#lockstepdigestmismatch
       - alert: LockstepFeedGap
         expr: |-
           lockstep_service_alarm{alarm=~"gap.*"} == 1
@@ -127,7 +127,7 @@ groups:
             {{- if (match "^gap.*$" $labels.alarm) }}Put the nodes' archive back, and run `exctl service rebuild NAME`.
             {{- else if and (eq $labels.service "itch") (match "^multicast$" $labels.alarm) }}Repair the multicast route or interface.
             {{- end }}
-          runbook: docs/venue/monitoring.md#lockstepfeedgap
+          runbook: docs/reference/monitoring.md#lockstepfeedgap
       - alert: LockstepServiceAbsent
         expr: |-
           exchange_service_absent == 1
@@ -137,7 +137,7 @@ groups:
           summary: "No process runs an expected service"
           first_action: |-
             Under systemd, read `journalctl -u lockstep-services` on its host, then run `systemctl restart lockstep-services`. Otherwise start it with `exchange up` or `exchange service run`. `exctl service forget` drops one that is no longer wanted.
-          runbook: docs/venue/monitoring.md#lockstepserviceabsent
+          runbook: docs/reference/monitoring.md#lockstepserviceabsent
       - alert: LockstepServiceFailed
         expr: |-
           count by (job, service) (lockstep_service_alarm{alarm="failed"})
@@ -148,7 +148,7 @@ groups:
           summary: "Every copy of a service has failed"
           first_action: |-
             Remove the cause that the alarm names. The log has more: under systemd, `journalctl -u lockstep-services`.
-          runbook: docs/venue/monitoring.md#lockstepservicefailed
+          runbook: docs/reference/monitoring.md#lockstepservicefailed
       - alert: LockstepServiceLag
         expr: |-
           lockstep_service_lag_events > 100000
@@ -158,7 +158,7 @@ groups:
           summary: "A service is more than 100,000 events behind"
           first_action: |-
             Check its database or broker, or give it more CPU: raise `consumer_processes`, or move it to another host.
-          runbook: docs/venue/monitoring.md#lockstepservicelag
+          runbook: docs/reference/monitoring.md#lockstepservicelag
       - alert: LockstepCapacity
         expr: |-
           exchange_alarm{alarm=~"disk|memory|tables|retention"} == 1
@@ -173,7 +173,7 @@ groups:
             {{- else if and (eq $labels.service "") (match "^retention$" $labels.alarm) }}Repair the archive or start the consumer that the alarm names.
             {{- else if (match "^disk$" $labels.alarm) }}Grow the volume.
             {{- end }}
-          runbook: docs/venue/monitoring.md#lockstepcapacity
+          runbook: docs/reference/monitoring.md#lockstepcapacity
       - alert: LockstepDiskFilling
         expr: |-
           exchange_disk_days_left < 14 or lockstep_service_disk_days_left < 14
@@ -183,7 +183,7 @@ groups:
           summary: "A disk will be full within two weeks"
           first_action: |-
             Grow the volume, or move old data to S3: `retention.archive_url` with a limit for a node, cold storage for the services.
-          runbook: docs/venue/monitoring.md#lockstepdiskfilling
+          runbook: docs/reference/monitoring.md#lockstepdiskfilling
       - alert: LockstepStorageRepaired
         expr: |-
           increase(exchange_storage_repaired_total[1h]) > 0
@@ -192,7 +192,7 @@ groups:
           summary: "A node repaired damaged data in the last hour"
           first_action: |-
             Check the disk's SMART data and the kernel log. Replace the disk if it happens again.
-          runbook: docs/venue/monitoring.md#lockstepstoragerepaired
+          runbook: docs/reference/monitoring.md#lockstepstoragerepaired
       - alert: LockstepBackupAge
         expr: |-
           exchange_backup_age_seconds > 26 * 3600
@@ -202,7 +202,7 @@ groups:
           summary: "There is no complete backup from the last 26 hours"
           first_action: |-
             Schedule `exctl venue backup --dated`, and see why it exits with a status other than 0.
-          runbook: docs/venue/monitoring.md#lockstepbackupage
+          runbook: docs/reference/monitoring.md#lockstepbackupage
       - alert: LockstepDatabaseNoPrimary
         expr: |-
           max by (job) (up{job="lockstep-postgresql"})
@@ -213,7 +213,7 @@ groups:
           summary: "PostgreSQL has no primary"
           first_action: |-
             On the database hosts, run `systemctl status lockstep-postgresql` and `patronictl -c /var/lib/lockstep/postgresql/patroni.yml list`, and check that a majority of etcd's members run.
-          runbook: docs/venue/monitoring.md#lockstepdatabasenoprimary
+          runbook: docs/reference/monitoring.md#lockstepdatabasenoprimary
       - alert: LockstepEtcdUnreachable
         expr: |-
           time() - patroni_dcs_last_seen{job="lockstep-postgresql"} > 30
@@ -222,7 +222,7 @@ groups:
           summary: "Patroni cannot reach its host's etcd"
           first_action: |-
             Read `journalctl -u lockstep-etcd` on that host.
-          runbook: docs/venue/monitoring.md#lockstepetcdunreachable
+          runbook: docs/reference/monitoring.md#lockstepetcdunreachable
       - alert: LockstepDatabaseWentBack
         expr: |-
           lockstep_service_alarm{alarm=~"went back"} == 1
@@ -231,7 +231,7 @@ groups:
           summary: "A service's database has lost commits"
           first_action: |-
             Read its notice in `exctl status` for what must be repeated. FIX clients must reset their sequence numbers.
-          runbook: docs/venue/monitoring.md#lockstepdatabasewentback
+          runbook: docs/reference/monitoring.md#lockstepdatabasewentback
       - alert: LockstepUnreachable
         expr: |-
           lockstep_service_alarm{alarm=~"failover|unreachable"} == 1
@@ -243,7 +243,7 @@ groups:
             {{- if (match "^failover$" $labels.alarm) }}List every data node in `endpoints`, and check the standby's certificate and firewall.
             {{- else if (match "^unreachable$" $labels.alarm) }}Issue one from the nodes' CA that names the advertised host.
             {{- end }}
-          runbook: docs/venue/monitoring.md#lockstepunreachable
+          runbook: docs/reference/monitoring.md#lockstepunreachable
       - alert: LockstepCertificateExpiry
         expr: |-
           exchange_alarm{alarm=~"certificates|api-certificate"} == 1
@@ -253,7 +253,7 @@ groups:
           summary: "A certificate expires within a month or is unusable"
           first_action: |-
             Renew the certificate.
-          runbook: docs/venue/monitoring.md#lockstepcertificateexpiry
+          runbook: docs/reference/monitoring.md#lockstepcertificateexpiry
       - alert: LockstepClockError
         expr: |-
           exchange_alarm{alarm=~"clock|clock-offset|clock-warning|clock-critical"} == 1
@@ -267,7 +267,7 @@ groups:
             {{- else if and (eq $labels.service "") (match "^clock-warning$" $labels.alarm) }}Check `chronyc tracking` or ptp4l.
             {{- else if and (eq $labels.service "") (match "^clock-critical$" $labels.alarm) }}Check `chronyc tracking` or ptp4l. On the primary, run `exctl cluster transfer`.
             {{- end }}
-          runbook: docs/venue/monitoring.md#lockstepclockerror
+          runbook: docs/reference/monitoring.md#lockstepclockerror
       - alert: LockstepPerpetuals
         expr: |-
           exchange_alarm{alarm=~"perpetual-index|insurance-fund"} == 1
@@ -278,7 +278,7 @@ groups:
             {{- if and (eq $labels.service "") (match "^perpetual-index$" $labels.alarm) }}Check `exctl consolidated sources SYMBOL`.
             {{- else if and (eq $labels.service "") (match "^insurance-fund$" $labels.alarm) }}Pay into the fund.
             {{- end }}
-          runbook: docs/venue/monitoring.md#lockstepperpetuals
+          runbook: docs/reference/monitoring.md#lockstepperpetuals
       - alert: LockstepCriticalAlarm
         expr: |-
           exchange_alarm{alarm=~"damage|fairness|fence|shards|mirror"} == 1
@@ -314,7 +314,7 @@ groups:
             {{- else if and (eq $labels.service "orders") (match "^copy .*$" $labels.alarm) }}Start `orders` on that shard, and check its address in `grpc_listen`.
             {{- else if and (eq $labels.service "shards") (match "^unsettled$" $labels.alarm) }}Run `exctl shard settle`.
             {{- end }}
-          runbook: docs/venue/monitoring.md#lockstepcriticalalarm
+          runbook: docs/reference/monitoring.md#lockstepcriticalalarm
       - alert: LockstepUnhealthy
         expr: |-
           exchange_alarms > 0 or lockstep_service_healthy == 0
@@ -324,4 +324,4 @@ groups:
           summary: "An alarm has been raised for five minutes"
           first_action: |-
             Run `exctl doctor`, which lists each alarm with its first action.
-          runbook: docs/venue/monitoring.md#lockstepunhealthy
+          runbook: docs/reference/monitoring.md#lockstepunhealthy

@@ -1,4 +1,4 @@
-# Scrapes the Helm release "lockstep" from its namespace; see docs/venue/monitoring.md.
+# Scrapes the Helm release "lockstep" from its namespace; see docs/reference/monitoring.md.
 global: {scrape_interval: 5s, evaluation_interval: 5s}
 rule_files: [alerts.yaml]
 scrape_configs:

@@ -46,7 +46,7 @@ def _rule(alert: Alert) -> list[str]:
         f"    summary: {json.dumps(alert.summary)}",
         "    first_action: |-",
         *(f"      {line}" for line in _first_action(alarms)),
-        f"    runbook: docs/venue/monitoring.md#{alert.name.lower()}",
+        f"    runbook: docs/reference/monitoring.md#{alert.name.lower()}",
     ]
 
 

@@ -29,7 +29,7 @@ SLOW_SWITCH_FACTOR: Final = 3
 REQUESTS_MAX: Final = 16
 PROMOTED_STAYS: Final = (
     "this node was promoted and leads by a register of its own, in which no other node has a vote: "
-    "fail back first (docs/venue/disaster-recovery.md)"
+    "fail back first (docs/reference/disaster-recovery.md)"
 )
 
 

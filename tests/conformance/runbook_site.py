@@ -23,11 +23,11 @@ STORES = "fix", "funding", "identity", "clearing", "orders"
 
 
 def _page(name):
-    return (ROOT / "docs/venue" / name).read_text().replace(".example.com", "")
+    return (ROOT / "docs/reference" / name).read_text().replace(".example.com", "")
 
 
 def quoted(page, start):
-    """The first command in a page of the venue's manual that starts so."""
+    """The first command in a page of the reference that starts so."""
     return re.search(rf"(?m)(?:^|`)({re.escape(start)}[^`#\n]*)", _page(page))[1]
 
 

@@ -116,7 +116,7 @@ def test_each_declared_alarm_fires_its_alert_with_its_first_action(check):
             annotations = {
                 "summary": alert.summary,
                 "first_action": alarm.first_action,
-                "runbook": f"docs/venue/monitoring.md#{alert.name.lower()}",
+                "runbook": f"docs/reference/monitoring.md#{alert.name.lower()}",
             }
             labels_fired = {
                 "job": "lockstep",

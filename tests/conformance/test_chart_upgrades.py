@@ -55,10 +55,10 @@ def test_a_release_upgrades_with_and_without_its_values(enter, release):
     manual = shell("cat $(find old/docs -name deployment.md)").stdout
     install = "".join(re.findall(r"```sh\n([^`]+)", manual)[:2])
     shell(install.replace("deploy/", "old/deploy/"))
-    upgrade = commands_of("venue/deployment.md", "### Upgrading")
+    upgrade = commands_of("reference/deployment.md", "### Upgrading")
     if release == "0.2.0":
         assert "does not list lockstep-orders" in shell(upgrade, check=False).stderr
-        shell(commands_of("venue/deployment.md", "The chart stops before any change"))
+        shell(commands_of("reference/deployment.md", "The chart stops before any change"))
     shell(upgrade)
 
     kinds = "StatefulSet", "Deployment", "ConfigMap", "Service"
@@ -68,12 +68,12 @@ def test_a_release_upgrades_with_and_without_its_values(enter, release):
     shell(upgrade.replace("--reuse-values", ""))
     poll(lambda: "lockstep-orders-0" in shell("kubectl get pods").stdout)
 
-    shard = commands_of("venue/deployment.md", "### Shards").partition("exctl shard add")[0]
+    shard = commands_of("reference/deployment.md", "### Shards").partition("exctl shard add")[0]
     init, add = shard.replace("trading", namespace).splitlines()
     shell(init)
     if release == "0.3.0":
         assert "does not list lockstep-mirror" in shell(add, check=False).stderr
-        shell(commands_of("venue/deployment.md", "The chart stops before any change"))
+        shell(commands_of("reference/deployment.md", "The chart stops before any change"))
     shell(add)
     poll(lambda: "lockstep-s2-audit-0" in shell("kubectl get pods").stdout)
 
@@ -88,7 +88,7 @@ def test_a_release_keeps_its_layout_and_its_arbiter_can_be_converted(enter, layo
     assert "cannot become" in shell(f"{UPGRADE} --set layout={other}", check=False).stderr
     if layout == "arbiter":
         shell("exchange init venue --kubernetes arbiter")
-        convert = commands_of("venue/cluster-changes.md", "Under Helm")
+        convert = commands_of("reference/cluster-changes.md", "Under Helm")
         assert "to grow the volume" in shell(convert, check=False).stderr
         shell(f"kubectl delete statefulset lockstep-arbiter --cascade=orphan\n{convert}")
         assert "lockstep-arbiter:7001" in shell("kubectl get configmap lockstep-fix -o json").stdout
@@ -102,7 +102,7 @@ def test_a_new_venue_replaces_an_unready_pod_and_grows_a_volume(enter):
 
     shell(f"kubectl create serviceaccount s3; kubectl create -f - <<< '{json.dumps(GROWING)}'")
     more = "storageClass=growing,serviceAccountName=s3,imagePullSecrets[0].name=registry"
-    shell(f"{commands_of('venue/deployment.md', '## Kubernetes').strip()} --set '{more}'")
+    shell(f"{commands_of('reference/deployment.md', '## Kubernetes').strip()} --set '{more}'")
     pod = poll(lambda: get("pod/lockstep-fix-0"))["spec"]
     assert (pod["serviceAccountName"], pod["imagePullSecrets"]) == ("s3", [{"name": "registry"}])
     assert get("service/lockstep-backoffice")["spec"]["publishNotReadyAddresses"]
@@ -120,7 +120,7 @@ def test_a_new_venue_replaces_an_unready_pod_and_grows_a_volume(enter):
     config = tomllib.loads(get("configmap/lockstep-n1")["data"]["config.toml"])
     assert config["retention"] == {"days": 30, "bytes": 384_829_069_721}  # 35 % of 2**40
     poll(lambda: "corrected" in str(get("pod/lockstep-fix-0")))
-    shell(commands_of("venue/deployment.md", "### Shards").partition("exctl shard add")[0])
+    shell(commands_of("reference/deployment.md", "### Shards").partition("exctl shard add")[0])
     assert "s2-n1.key" in get("secret/lockstep-s2-n1")["data"]
     assert "lockstep-s2-gateway" in str(poll(lambda: get("pod/lockstep-s2-audit-0")))
     shell(f"{UPGRADE} --set-file 'secrets.n1.n1\\.pem=venue/n2/n2.pem'")

@@ -51,7 +51,7 @@ def keys(tmp_path, monkeypatch):
     """Run the manual's commands that make the keys."""
     monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
     monkeypatch.setenv("EXCTL_CONFIG", str(tmp_path / "exctl.toml"))
-    script = commands_of("venue/deployment.md", "## Kubernetes").splitlines()[0]
+    script = commands_of("reference/deployment.md", "## Kubernetes").splitlines()[0]
     subprocess.check_call(["bash", "-ec", script], cwd=tmp_path)
     return tmp_path / "venue"
 
@@ -176,7 +176,7 @@ def test_the_chart_can_run_every_service_but_multicast(tmp_path):
     assert settings.consolidator.symbols() == ["ABC"]
     assert "consolidator" not in render()
     assert {*groups, "mirror"} == {*GROUPS}
-    assert f"lockstep-{{{','.join(GROUPS)}}}" in (ROOT / "docs/venue/deployment.md").read_text()
+    assert f"lockstep-{{{','.join(GROUPS)}}}" in (ROOT / "docs/reference/deployment.md").read_text()
 
 
 def lay_out_pods(folder, keys, *flags):
@@ -198,7 +198,7 @@ def lay_out_pods(folder, keys, *flags):
 
 
 def test_each_pod_of_a_later_shard_has_a_certificate_for_its_name(tmp_path, keys):
-    init = commands_of("venue/deployment.md", "### Shards").splitlines()[0]
+    init = commands_of("reference/deployment.md", "### Shards").splitlines()[0]
     subprocess.check_call(["bash", "-ec", init], cwd=tmp_path)
     pods = lay_out_pods(tmp_path, keys, "-f", tmp_path / "s2/values.yaml")
 
@@ -308,7 +308,7 @@ def test_compose_accepts_its_file_and_the_services_theirs(monkeypatch):
 def test_compose_passes_the_s3_credentials_to_all_but_the_arbiter(tmp_path, monkeypatch):
     monkeypatch.setenv("LOCKSTEP_USER", "1000:1000")
     (tmp_path / "aws.env").write_text("AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=secret\n")
-    init = commands_of("venue/deployment.md", "## Compose").splitlines()[0]
+    init = commands_of("reference/deployment.md", "## Compose").splitlines()[0]
     init += " --context compose --s3 s3://b/v --s3-credentials aws.env"
     subprocess.check_call(["bash", "-ec", init], cwd=tmp_path)
     (tmp_path / "deploy").mkdir()

@@ -10,7 +10,7 @@ from tests.conformance.runbook_machines import machines
 from tests.conformance.runbook_site import LOAD, blocks, poll, quoted
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(1200)]
-PAGE, FOLDER = "operations.md", "/var/lib/lockstep/n1"
+PAGE, FOLDER = "cluster.md", "/var/lib/lockstep/n1"
 DISK_MIB, RESERVE_MIB = 160, 16
 
 

@@ -49,7 +49,7 @@ def test_a_customer_of_an_old_venue_outlives_the_host_that_had_the_stores(wheel,
 
         GuestVenue(site).use_wheel(wheel)
         assert "NOT REPLACED" not in site.shell(manual("### Changes and upgrades")[1]).stdout
-        page = (ROOT / "docs/venue/deployment.md").read_text().replace("example.com", DOMAIN)
+        page = (ROOT / "docs/reference/deployment.md").read_text().replace("example.com", DOMAIN)
         settings = re.search(r"(?s)```toml\n(services = .*?)```", page)[1]
         (tmp_path / "prod/deployment.toml").write_text(settings)
         assert "--move-stores" in site.shell("exchange install prod", check=False).stderr

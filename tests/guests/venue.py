@@ -28,7 +28,7 @@ secret_file = "vault.secret"
 
 def manual(heading):
     """The shell blocks under a heading of the deployment page, with the guests' names."""
-    page = (ROOT / "docs/venue/deployment.md").read_text().replace("example.com", DOMAIN)
+    page = (ROOT / "docs/reference/deployment.md").read_text().replace("example.com", DOMAIN)
     text = re.split(r"\n\n##+ ", page.split(f"\n{heading}\n")[1])[0]
     return [dedent(block) for block in re.findall(r"(?s)```sh\n(.*?) *```", text)]
 

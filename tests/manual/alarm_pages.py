@@ -20,7 +20,7 @@ this case; this page says what its name means and what to do first.
 | `exctl doctor` | `SERIOUS`, exits with 5 | `warning` |
 | `exctl status` | adds the first action, exits with 5 | exits with 5 for a node, 0 for a service |
 | `exctl service list` | adds the first action, exits with 5 | exits with 5 |
-| [Prometheus](../venue/monitoring.md#runbook) | the alert below | the alert below, if any, \
+| [Prometheus](../reference/monitoring.md#runbook) | the alert below | the alert below, if any, \
 and `LockstepUnhealthy` after five minutes |
 
 `GetStatus` and `ListServices` give staff each alarm's name, severity and first action in
@@ -90,7 +90,7 @@ def _action(alarm):
 
 def monitoring_page():
     """The page as it is written, with the runbook between its two comments."""
-    page = (ROOT / "docs/venue/monitoring.md").read_text("utf-8")
+    page = (ROOT / "docs/reference/monitoring.md").read_text("utf-8")
     before, start, _, end, after = re.split(r"(<!--.*-->)", page)
     entries = [line for alert in table.alerts() for line in _runbook_entry(alert)]
     return "\n".join([before + start, *entries, "", end + after])

@@ -92,7 +92,7 @@ def promote(app: App, node: str, halted: bool, reason: str, yes: bool) -> None:
 
     Orders that did not reach the DR node are lost; the maximum loss is shown first. Old nodes stop
     serving once they learn of the promotion. A primary that is merely partitioned keeps accepting
-    orders, so make sure it is off (docs/venue/operations.md).
+    orders, so make sure it is off (docs/reference/cluster.md).
 
     \b
     Example:
@@ -125,7 +125,7 @@ def promote(app: App, node: str, halted: bool, reason: str, yes: bool) -> None:
     warn(REVOKE)
     warn(
         f"{told.node} has the only copy of the log. To restore replication and fail back, "
-        "see docs/venue/disaster-recovery.md; generation = "
+        "see docs/reference/disaster-recovery.md; generation = "
         f"{done.register.generation}"
     )
 

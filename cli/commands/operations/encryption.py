@@ -51,7 +51,7 @@ def enable(app: App, master: str, data: Path) -> None:
     from storage.encryption.rewrite import encrypt_directory
 
     _change(app, data, master, partial(encrypt_directory, source=master))
-    warn("service databases and text logs are not covered: see docs/venue/encryption.md")
+    warn("service databases and text logs are not covered: see docs/reference/encryption.md")
 
 
 @encryption.command("rotate", cls=Verb)

@@ -29,7 +29,7 @@ NO_MIRROR = "the mirror has not copied the change; is the `mirror` service runni
 class ShardCalls(Caller):
     """The client's methods for the shard directory and for each shard's own client.
 
-    See docs/venue/shards.md.
+    See docs/reference/shards.md.
     """
 
     async def shards(self) -> list[pb.Shard]:

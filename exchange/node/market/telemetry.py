@@ -1,4 +1,4 @@
-"""A node's Prometheus metrics (docs/venue/monitoring.md), read from its state at scrape time."""
+"""A node's Prometheus metrics (docs/reference/monitoring.md), read at scrape time."""
 
 from __future__ import annotations
 

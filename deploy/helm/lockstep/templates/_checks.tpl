@@ -27,7 +27,7 @@
 {{- $pem = $pem | default (lookup "v1" "Secret" .root.Release.Namespace $secret | dig "data" .file "" | b64dec) }}
 {{- with regexFind "(?s)CERTIFICATE-----.*?-----END" $pem }}
   {{- $names := . | trimPrefix "CERTIFICATE-----" | trimSuffix "-----END" | nospace | b64dec }}
-  {{- $fix := "issue it again as under Upgrading in docs/venue/deployment.md" }}
+  {{- $fix := "issue it again as under Upgrading in docs/reference/deployment.md" }}
   {{- $wildcard := print "*" (include "lockstep.domain" $.root) }}
   {{- if and $.root.Values.fullNames (contains $wildcard $names) }}
     {{- fail (printf "%s in Secret %s lists %s, so clients would accept it as a node; %s" $.file $secret $wildcard $fix) }}

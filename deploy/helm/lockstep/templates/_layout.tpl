@@ -17,7 +17,7 @@
   {{- $layout = dig "metadata" "annotations" "lockstep.exchange/layout" "arbiter" . }}
 {{- end }}
 {{- if and .given (ne .given $layout) }}
-  {{- fail (printf "%s have the layout %s, which cannot become %s; docs/venue/cluster-changes.md shows how an arbiter becomes a data node" $budget $layout .given) }}
+  {{- fail (printf "%s have the layout %s, which cannot become %s; docs/reference/cluster-changes.md shows how an arbiter becomes a data node" $budget $layout .given) }}
 {{- end }}
 {{- $_ := set $own "layout" $layout }}
 {{- if eq $layout "three-copies" }}

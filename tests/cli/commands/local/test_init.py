@@ -392,7 +392,7 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
             'ca_file = "prod/pki/ca.pem"\ncertificate_file = "prod/pki/services.pem"\n'
             'key_file = "prod/pki/services.key"\n'
         )
-        port, lines = free_port_pair(), commands_of("venue/shards.md", "## Joining clusters")
+        port, lines = free_port_pair(), commands_of("reference/shards.md", "## Joining clusters")
         lines = lines.replace("--shard-of", f"--port {port} --accept-host-loss --shard-of").replace(
             "7001", str(port)
         )
