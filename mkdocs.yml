@@ -137,6 +137,7 @@ nav:
           - reference/deployment.md
           - reference/cluster.md
           - reference/cluster-changes.md
+          - reference/certificates.md
           - reference/services.md
           - reference/fix-operations.md
           - reference/shards.md

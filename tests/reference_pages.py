@@ -25,6 +25,24 @@ from tests.tidy_source import ROOT
 
 PROGRAMS = {"exchange": exchange.main, "exctl": exctl.main}
 EDITION_LINK = "[edition](compatibility.md#editions)"
+CLI_INTRODUCTION = """\
+# CLI reference
+
+Generated from `--help` by `make docs`.
+
+## Scripting exctl
+
+- Data goes to stdout, messages to stderr. `-o json` and `-o jsonl` are stable; tables may change.
+- JSON is proto-JSON with the API's field names and units, 64-bit integers as strings, and zero
+  fields present. A list is an object with one array, such as `orders`; `jsonl` prints one item per
+  line. Results that are not API messages, such as those of `pki` and `journal prune`, have plain
+  numbers.
+- `--cl-ord-id` and `--request-id` make a retry safe. A rejected order exits with 1.
+- Destructive commands show their impact and ask. Without a terminal they need `--yes`, or exit
+  with 6.
+- A token comes from `EXCTL_TOKEN`, `--token-file` or the context, never from an argument.
+- Times are `2026-03-09T09:30:00-04:00`, `"2026-03-09 09:30 America/New_York"`, `+10m` or
+  nanoseconds. Durations are `90s` or `1h30m`."""
 
 
 def commands(command, name, parent=None):
@@ -37,7 +55,7 @@ def commands(command, name, parent=None):
 
 
 def cli_page():
-    lines = ["# CLI reference", "", "Generated from `--help` by `make docs`."]
+    lines = [CLI_INTRODUCTION]
     for program, group in PROGRAMS.items():
         shared = {(tuple(param.opts), param.help) for param in group.params}
         for context in commands(group, program):

@@ -77,12 +77,17 @@ class Care:
         self.start_node("arbiter")
         standby = "n2" if site.exctl("cluster wait") and site.primary() == "n1" else "n1"
         for name in (standby, site.primary()):
-            site.shell(
-                quoted("cluster.md", "exctl cluster fence n2 --reason upgrade").replace("n2", name)
+            if site.primary() == name:
+                site.shell(quoted("cluster.md", "exctl cluster transfer n1").replace("n1", standby))
+            fence, unfence = (
+                quoted("cluster.md", f"exctl cluster {verb} n2 --reason upgrade").replace(
+                    "n2", name
+                )
+                for verb in ("fence", "unfence")
             )
+            site.shell(fence)
             self.start_node(name)
-            for start in ("unfence n2 --reason upgrade", "transfer n2 --reason upgrade"):
-                site.shell(quoted("cluster.md", f"exctl cluster {start}").replace("n2", name))
+            site.shell(unfence)
         self.upgraded_services = sys.executable, "-c", EXCHANGE
         self.start_services()
         site.shell("exctl cluster upgrade --yes; exctl edition set 0.5 --yes")
@@ -92,7 +97,7 @@ class Care:
         return self.site.shell(command).stdout
 
     def renewal(self):
-        self.site.shell(quoted("cluster.md", "exctl pki renew").replace("DATA", "prod"))
+        self.site.shell(quoted("certificates.md", "exctl pki renew").replace("DATA", "prod"))
         for name in (*self.places, "services"):
             for file in (self.prod / name).iterdir():
                 if (new := self.prod / "pki" / file.name).is_file():

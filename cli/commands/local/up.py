@@ -45,8 +45,8 @@ SOURCE = click.Path(exists=True, resolve_path=True, path_type=Path)
     type=Whole(0, 65535),
     default=DEFAULT_PORT,
     show_default=True,
-    help="First API port on 127.0.0.1; peers use PORT+100 and up. 0 picks free ports, for the "
-    "services too.",
+    help="First API port on 127.0.0.1; peers use PORT+100 and up, and OUCH PORT+200 and up. 0 "
+    "picks free ports, for the services too.",
 )
 @click.option("--single", is_flag=True, help="One node instead of a cluster of four.")
 @click.option(

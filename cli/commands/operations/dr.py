@@ -92,7 +92,7 @@ def promote(app: App, node: str, halted: bool, reason: str, yes: bool) -> None:
 
     Orders that did not reach the DR node are lost; the maximum loss is shown first. Old nodes stop
     serving once they learn of the promotion. A primary that is merely partitioned keeps accepting
-    orders, so make sure it is off (docs/reference/cluster.md).
+    orders, so make sure it is off (docs/reference/disaster-recovery.md).
 
     \b
     Example:
