@@ -15,7 +15,7 @@ from typing import Any
 from cli.deployment.database_cluster import BOOTSTRAP_MARK
 from cli.deployment.host_parts import SCRIPTS, HostFile, HostPart
 from cli.deployment.host_plan import CURRENT_RELEASE, HostSurvey, PartPlan
-from cli.deployment.venue_parts import BACKUP_UNIT
+from cli.deployment.venue_parts import BACKUP_UNIT, SERVICES_FILE
 from exchange.errors import OperatorFault
 
 WHEELS = "/var/cache/lockstep"
@@ -39,7 +39,7 @@ def _writing_step(file: HostFile) -> list[str]:
     return ["write_file", f"{file.mode:o}", file.owner, file.path, content]
 
 
-def _placing_steps(plans: Sequence[PartPlan]) -> list[list[str]]:
+def _placing_steps(plans: Sequence[PartPlan], *, tries_databases: bool = False) -> list[list[str]]:
     parts = [plan.part for plan in plans]
     steps = [["make_folder", part.user, part.folder] for part in parts]
     steps += map(_writing_step, dict.fromkeys(file for plan in plans for file in plan.writes))
@@ -48,6 +48,9 @@ def _placing_steps(plans: Sequence[PartPlan]) -> list[list[str]]:
     releases = [plan for plan in plans if plan.release]
     for plan in releases:
         steps.append(["check_config", plan.release, plan.part.config_path])
+        is_edited = any(file.path == plan.part.config_path for file in plan.writes)
+        if tries_databases and is_edited and plan.part.config == SERVICES_FILE:
+            steps.append(["check_databases", plan.release, plan.part.config_path])
     steps.append(["systemctl", "daemon-reload"])
     steps += [["stop_part", part.name, part.unit] for part in reversed(parts)]
     if releases:
@@ -115,9 +118,10 @@ class RemoteHost:
     def start(self, plans: Iterable[PartPlan]) -> None:
         self._run(_starting_steps(plans))
 
-    def restart(self, plans: Sequence[PartPlan]) -> None:
+    def restart(self, plans: Sequence[PartPlan], *, tries_databases: bool) -> None:
         """As `put_in_place` and `start`. The host completes both if the installer is stopped."""
-        self._run([IGNORE_INTERRUPTS, *_placing_steps(plans), *_starting_steps(plans)])
+        placing = _placing_steps(plans, tries_databases=tries_databases)
+        self._run([IGNORE_INTERRUPTS, *placing, *_starting_steps(plans)])
 
     def await_started(self, plans: Iterable[PartPlan]) -> None:
         """A member of etcd restarts until the others admit it."""

@@ -44,7 +44,7 @@ class RolloutOptions:
         wheel: the release to install; None = the one that the hosts have.
         patience_s: how long to wait for the venue to have all its copies.
         restores: start no node or service.
-        is_forced: wait for no copies, and take no backup first.
+        is_forced: wait for no copies, take no backup first, and try no changed database URL.
         starts_empty_services: start the services although no host has their data directory.
         ignores_edits: rebuild a host although files were edited on the others.
     """
@@ -261,7 +261,7 @@ class Rollout:
                 self._watch.await_all_copies(len(self._deployment.services), restarting=machine)
                 self._watch.hand_over_from([plan.part.name for plan in plans])
             self._report(f"{host.name}: restarting {_names(plans)}")
-            host.restart(plans)
+            host.restart(plans, tries_databases=not self._options.is_forced)
             host.await_started(plans)
 
     def _await_service(self) -> None:

@@ -43,6 +43,12 @@ SERVICES_UNITS = SERVICES_UNIT, BACKUP_UNIT, BACKUP_TIMER
 def read_nodes(venue: Path) -> list[NodeConfig]:
     """The configuration of each node that has a folder. Raises OperatorFault."""
     configs = [load_config(path) for path in sorted(venue.glob("*/node.toml"))]
+    if configs and not (venue / PKI_DIR).exists():
+        raise OperatorFault(
+            f"{venue} has nodes, but no {PKI_DIR}/. If it is a shard, `exchange install` cannot "
+            "install it: copy each node's folder to its host, as in docs/handbook/shards.md. "
+            f"Otherwise restore {PKI_DIR}/ from your copy of {venue}"
+        )
     if not configs or not (venue / PKI_DIR / "ca.pem").exists():
         raise OperatorFault(
             f"{venue} lacks {PKI_DIR}/ or the nodes' folders; name a venue of `exchange init`"

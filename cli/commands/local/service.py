@@ -120,6 +120,17 @@ def run_command(
         sys.exit(exit_status(error))
 
 
+@service.command("check-databases", hidden=True)
+@click.argument("config", type=click.Path(path_type=Path))
+@click.argument("previous", type=click.Path(path_type=Path))
+def check_databases_command(config: Path, previous: Path) -> None:
+    """For `exchange install`: try the databases that CONFIG names, and PREVIOUS did not."""
+    from cli.deployment.database_change import check_changed_databases
+
+    for setting in check_changed_databases(config, previous):
+        click.echo(f"{setting}: ok")
+
+
 @service.command("move-stores")
 @click.argument("url")
 @click.option(

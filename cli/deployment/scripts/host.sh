@@ -131,6 +131,13 @@ check_config() { # RELEASE FILE
   fail "nothing was restarted, and the earlier files are back"
 }
 
+check_databases() { # RELEASE FILE
+  [ -e "$2.previous" ] || return 0
+  runuser -u lockstep -- "$1/bin/exchange" service check-databases "$2" "$2.previous" && return
+  undo
+  fail "nothing was restarted, and the earlier files are back. To use that database anyway, pass --force"
+}
+
 stop_part() { # NAME UNIT
   touch "$records/pending-$1"
   systemctl stop "$2"

@@ -195,3 +195,10 @@ def test_install_makes_no_second_authority_for_a_running_database(monkeypatch):
 
     assert "restore it from your copy" in exchange("install prod").output
     assert not (PROD / "database-pki").exists()
+
+
+def test_the_installer_refuses_a_shard_and_names_the_way():
+    exchange(f"init prod {WHOLE}")
+    exchange("init s2 --hosts d.test,e.test,f.test --shard-of prod")
+
+    assert "If it is a shard, `exchange install` cannot" in exchange("install s2").output
