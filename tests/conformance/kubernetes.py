@@ -9,7 +9,7 @@ from tests.conformance.hosts import hosts
 from tests.conformance.judges import program
 from tests.waiting import until
 
-CONTROLLERS = "statefulset,deployment,replicaset,serviceaccount,garbagecollector"
+CONTROLLERS = "statefulset,deployment,replicaset,serviceaccount,garbagecollector,pvc-protection"
 ACCESS = {
     "clusters": [
         {

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import os
 import re
@@ -14,11 +15,13 @@ import pytest
 
 from tests.cli.commands.local.test_init import commands_of
 from tests.conformance.kubernetes import kubernetes
+from tests.conformance.runbook_site import blocks
 from tests.conformance.test_deployment import DEPLOY, objects, poll, render
 from tests.released_build import RELEASES, ROOT
 
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(600)]
 UPGRADE = "helm upgrade lockstep deploy/helm/lockstep --reuse-values"
+CREDENTIALS = "printf 'AWS_ACCESS_KEY_ID=a\\nAWS_SECRET_ACCESS_KEY=b\\n' > aws.env"
 GROWING = {
     "apiVersion": "storage.k8s.io/v1",
     "kind": "StorageClass",
@@ -26,6 +29,12 @@ GROWING = {
     "provisioner": "test",
     "allowVolumeExpansion": True,
 }
+
+
+def task(heading):
+    """The shell blocks of a task in the handbook, without the `exctl` lines that need a pod."""
+    found = blocks("../handbook/kubernetes.md", f"## {heading}")
+    return [re.sub(r"(?m)^exctl (?!pki).*\n", "", block).strip() for block in found]
 
 
 @pytest.fixture(scope="module")
@@ -55,7 +64,7 @@ def test_a_release_upgrades_with_and_without_its_values(enter, release):
     manual = shell("cat $(find old/docs -name deployment.md)").stdout
     install = "".join(re.findall(r"```sh\n([^`]+)", manual)[:2])
     shell(install.replace("deploy/", "old/deploy/"))
-    upgrade = commands_of("reference/deployment.md", "### Upgrading")
+    upgrade = task("Upgrade")[1]
     if release == "0.2.0":
         assert "does not list lockstep-orders" in shell(upgrade, check=False).stderr
         shell(commands_of("reference/deployment.md", "The chart stops before any change"))
@@ -68,8 +77,7 @@ def test_a_release_upgrades_with_and_without_its_values(enter, release):
     shell(upgrade.replace("--reuse-values", ""))
     poll(lambda: "lockstep-orders-0" in shell("kubectl get pods").stdout)
 
-    shard = commands_of("reference/deployment.md", "### Shards").partition("exctl shard add")[0]
-    init, add = shard.replace("trading", namespace).splitlines()
+    init, add = task("Add a shard")[0].replace("trading", namespace).splitlines()
     shell(init)
     if release == "0.3.0":
         assert "does not list lockstep-mirror" in shell(add, check=False).stderr
@@ -102,7 +110,7 @@ def test_a_new_venue_replaces_an_unready_pod_and_grows_a_volume(enter):
 
     shell(f"kubectl create serviceaccount s3; kubectl create -f - <<< '{json.dumps(GROWING)}'")
     more = "storageClass=growing,serviceAccountName=s3,imagePullSecrets[0].name=registry"
-    shell(f"{commands_of('reference/deployment.md', '## Kubernetes').strip()} --set '{more}'")
+    shell(f"{CREDENTIALS}\n{task('Install')[0]} --set '{more}'")
     pod = poll(lambda: get("pod/lockstep-fix-0"))["spec"]
     assert (pod["serviceAccountName"], pod["imagePullSecrets"]) == ("s3", [{"name": "registry"}])
     assert get("service/lockstep-backoffice")["spec"]["publishNotReadyAddresses"]
@@ -112,18 +120,69 @@ def test_a_new_venue_replaces_an_unready_pod_and_grows_a_volume(enter):
     node = poll(lambda: get("pod/lockstep-n1-0"))["metadata"]["uid"]
     claim, bound = "pvc/data-lockstep-n1-0", json.dumps({"status": {"phase": "Bound"}})
     shell(f"kubectl patch {claim} --subresource=status -p '{bound}'")  # as a provisioner would
-    grow = f"{UPGRADE} --set nodes.n1.storage=1024Gi,image=corrected,publicTlsSecret=public"
+    grow = f"{task('A full disk')[0]},image=corrected,publicTlsSecret=public"
     shell(re.search("first run: (.*)", shell(grow, check=False).stderr)[1])
     shell(f"{grow}\n{grow}")
     assert get(claim)["spec"]["resources"]["requests"]["storage"] == "1Ti"
     assert get("pod/lockstep-n1-0")["metadata"]["uid"] == node
     config = tomllib.loads(get("configmap/lockstep-n1")["data"]["config.toml"])
-    assert config["retention"] == {"days": 30, "bytes": 384_829_069_721}  # 35 % of 2**40
+    retention = config["retention"]
+    assert (retention["days"], retention["bytes"]) == (30, 384_829_069_721)  # 35 % of 2**40
     poll(lambda: "corrected" in str(get("pod/lockstep-fix-0")))
-    shell(commands_of("reference/deployment.md", "### Shards").partition("exctl shard add")[0])
+    shell(task("Add a shard")[0])
     assert "s2-n1.key" in get("secret/lockstep-s2-n1")["data"]
     assert "lockstep-s2-gateway" in str(poll(lambda: get("pod/lockstep-s2-audit-0")))
     shell(f"{UPGRADE} --set-file 'secrets.n1.n1\\.pem=venue/n2/n2.pem'")
     assert (
         get("secret/lockstep-n1")["data"]["n1.pem"] == get("secret/lockstep-n2")["data"]["n2.pem"]
     )
+
+
+def test_a_venue_goes_public_is_renewed_loses_a_volume_and_is_restored(enter, tmp_path):
+    shell = enter("care")
+
+    def get(name):
+        return json.loads(shell(f"kubectl get {name} --ignore-not-found -o json").stdout or "{}")
+
+    def uid(name):
+        return get(name).get("metadata", {}).get("uid")
+
+    def are_secrets_current():
+        wanted = {"n3": "n3.pem", "dr": "dr.key", "n1": "crl.pem", "services": "gateway.pem"}
+        return all(
+            base64.b64decode(get(f"secret/lockstep-{secret}")["data"][name])
+            == (tmp_path / "venue/pki" / name).read_bytes()
+            for secret, name in wanted.items()
+        )
+
+    install, save = task("Install")
+    shell(f"{CREDENTIALS}\n{install.replace('trading', 'care')}")
+    shell(task("Go public")[0])
+    assert "0.0.0.0/0" in str(get("networkpolicy/lockstep-web"))
+
+    back_up, _, restart = task("Upgrade")
+    shell(back_up.splitlines()[0])
+    assert "s3://venue/backups" in str(get("job/backup-first"))
+    poll(lambda: uid("pod/lockstep-dr-0"))
+    shell(restart)
+
+    issue, distribute = task("Renew certificates")
+    shell(issue)
+    assert not are_secrets_current()
+    shell(f"{distribute}\n{save}")
+    assert are_secrets_current()
+
+    poll(lambda: uid("pod/lockstep-n2-0"))
+    lost = uid("pvc/data-lockstep-n2-0")
+    shell(task("A lost machine or volume")[0])
+    poll(lambda: uid("pvc/data-lockstep-n2-0") not in {lost, None})
+
+    delete, restore, clear = task("Restore")
+    old = uid("pvc/data-lockstep-n1-0")
+    shell(f"{delete}\n{restore}")
+    assert poll(lambda: uid("pvc/data-lockstep-n1-0")) != old
+    assert "backups/TIME" in str(get("statefulset/lockstep-n1"))
+    assert are_secrets_current()
+    shell(clear)
+    assert "initContainers" not in get("statefulset/lockstep-n1")["spec"]["template"]["spec"]
+    assert "restored-1" in str(get("configmap/lockstep-n1"))

@@ -27,6 +27,7 @@ from tests.cli.commands.local.test_init import commands_of
 from tests.conformance.hosts import hosts
 from tests.conformance.judges import missing, program
 from tests.conformance.kubernetes import kubernetes
+from tests.conformance.runbook_site import quoted
 from tests.conformance.seaweed import S3
 from tests.tidy_source import ROOT
 from tests.waiting import until
@@ -51,7 +52,7 @@ def keys(tmp_path, monkeypatch):
     """Run the manual's commands that make the keys."""
     monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
     monkeypatch.setenv("EXCTL_CONFIG", str(tmp_path / "exctl.toml"))
-    script = commands_of("reference/deployment.md", "## Kubernetes").splitlines()[0]
+    script = quoted("deployment.md", "exchange init venue")
     subprocess.check_call(["bash", "-ec", script], cwd=tmp_path)
     return tmp_path / "venue"
 
@@ -198,7 +199,7 @@ def lay_out_pods(folder, keys, *flags):
 
 
 def test_each_pod_of_a_later_shard_has_a_certificate_for_its_name(tmp_path, keys):
-    init = commands_of("reference/deployment.md", "### Shards").splitlines()[0]
+    init = commands_of("handbook/kubernetes.md", "## Add a shard").splitlines()[0]
     subprocess.check_call(["bash", "-ec", init], cwd=tmp_path)
     pods = lay_out_pods(tmp_path, keys, "-f", tmp_path / "s2/values.yaml")
 
