@@ -8,6 +8,9 @@ stream position.
 Whoever opens the session next turns each such note into a Doubt, which holds all that the search
 needs. A Doubt goes only when its search has ended, also if the session logs on meanwhile. What has
 happened to the sequence numbers by then decides only whether the order is counted as received.
+
+A duplicate, or an order for a moved symbol, has changed nothing. It is not counted, so that the
+session asks for it again. Its UnenteredOrder note lets the session reject it after a reset.
 """
 
 from __future__ import annotations
@@ -15,7 +18,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping
 from contextlib import aclosing, suppress
-from typing import cast
+from typing import NamedTuple, cast
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import ExecutionReport
@@ -46,6 +49,7 @@ from exchange.services.fix.store import (
     SessionStore,
     StoredJournal,
     TakenOverError,
+    UnenteredOrder,
 )
 from exchange.services.runtime import Context, Shard
 from exchange.services.runtime.cluster.connections import PRIMARY
@@ -174,8 +178,11 @@ class LostOrderFinder:
         else:
             member = self._store.session(comp_id).member
             try:
-                await _wait_until_closed(shard, session_id, doubt)
-                order = await _unexplained_answer(shard, member, session_id, doubt)
+                closed_seq = await _wait_until_closed(shard, session_id, doubt)
+                own_ids = set(journal.notes("order_sessions"))
+                order = await _unexplained_answer(
+                    shard, member, session_id, doubt, _Repeats(own_ids, closed_seq)
+                )
             except SeqNotAvailableError:
                 await shard.sync()
                 is_unknowable = not shard.fork_of(doubt.after_seq)
@@ -188,7 +195,12 @@ class LostOrderFinder:
         journal = self._current(comp_id)
         if journal is None or (doubt := journal.doubts.get(session_id)) is None:
             return
-        if order is not None:
+        if order is not None and _has_changed_nothing(order):
+            number = doubt.number if _is_next(journal, doubt) else 0
+            is_duplicate = order.reject_reason != api.REJECT_REASON_SYMBOL_MOVED
+            unentered = UnenteredOrder(number, self._request_of(order), is_duplicate)
+            journal.unentered_orders.put(order.exec_id, unentered)
+        elif order is not None:
             request = self._request_of(order)
             answer = (17, order.exec_id), (37, order.order_id or "NONE")
             text = f"message {doubt.number} was not stored, but reached the exchange: "
@@ -252,28 +264,28 @@ def _was_restored(journal: StoredJournal, shard: Shard, session_id: int, doubt: 
     return was_announced or shard.number in journal.notes(restores.TOPIC)
 
 
-async def _wait_until_closed(shard: Shard, session_id: int, doubt: Doubt) -> None:
+async def _wait_until_closed(shard: Shard, session_id: int, doubt: Doubt) -> int:
     """Wait until the engine refuses an order session's commands. Raises ClientError.
 
-    Until then, the kernel of a killed gateway may still deliver an order.
+    Until then, the kernel of a killed gateway may still deliver an order. Returns the event that
+    closed the order session.
     """
     with suppress(TimeoutError):
         async with asyncio.timeout(CLOSE_WAIT_S):
-            await _is_closed(shard, session_id, doubt.after_seq)
-            return
+            return await _closing_seq(shard, session_id, doubt.after_seq)
     # The gateway may have crashed after it read past the close, and before it heard of it.
     # That is rare, and this read can be long.
     with suppress(SeqNotAvailableError):
-        if await _is_closed(shard, session_id, doubt.opened_seq, doubt.after_seq):
-            return
+        if seq := await _closing_seq(shard, session_id, doubt.opened_seq, doubt.after_seq):
+            return seq
     message = f"its order session {session_id} is still open"
     raise UnavailableError(Fault("UNAVAILABLE", "SESSION_OPEN", message))
 
 
-async def _is_closed(
+async def _closing_seq(
     shard: Shard, session_id: int, after_seq: int, end_seq: int | None = None
-) -> bool:
-    """Whether a range of events closes an order session. Without an end, this waits for that."""
+) -> int:
+    """The event of a range that closes an order session, or 0. Without an end, this waits."""
     pages = shard.events(after_seq, kinds=_SESSION_CHANGES, only=_SESSION_CHANGES, prefer=PRIMARY)
     async with aclosing(pages):
         async for page in pages:
@@ -281,28 +293,54 @@ async def _is_closed(
                 for record in batch.of_kinds(_SESSION_CHANGES):
                     change = cast("SessionChanged", record.event)
                     if change.session_id == session_id and not change.is_open:
-                        return True
+                        return record.seq
             if end_seq is not None and page.position.seq >= end_seq:
                 break
-    return False
+    return 0
+
+
+class _Repeats(NamedTuple):
+    """Tells which exact copies of earlier orders a crashed connection has sent.
+
+    The report of a copy names the order session of the original, not that of the copy.
+
+    Attributes:
+        session_ids: all order sessions of the FIX session.
+        closed_seq: the end of the crashed one. Later copies come from a later connection.
+    """
+
+    session_ids: set[int]
+    closed_seq: int
+
+    def has(self, report: ExecutionReport) -> bool:
+        """Whether a report with `poss_dup` answers such a copy."""
+        is_own = report.session_id in self.session_ids
+        return is_own and report.exec_id < self.closed_seq and not report.orig_cl_ord_id
 
 
 async def _unexplained_answer(
-    shard: Shard, member: str, session_id: int, doubt: Doubt
+    shard: Shard, member: str, session_id: int, doubt: Doubt, repeats: _Repeats
 ) -> ExecutionReport | None:
-    """The answer to an order of a closed order session that the store lacks. Raises ClientError."""
+    """The answer to an order of a closed order session that the store lacks. Raises ClientError.
+
+    An answer that has changed nothing counts only if no other follows. It can belong to a request
+    that was stored, sent on to its symbol's new shard, and answered there.
+    """
+    found = None
     end_seq = await newest_seq(shard.client, member)
     stored_ids = set(doubt.stored_ids)
     async with aclosing(shard.client.execution_pages(doubt.after_seq + 1, member=member)) as pages:
         async for page in pages:
             for row in page.reports:
-                is_own = row.session_id == session_id
-                if is_own and _answers_new_order(row) and row.cl_ord_id not in stored_ids:
+                is_own = repeats.has(row) if row.poss_dup else _answers_new_order(row, session_id)
+                if is_own and row.cl_ord_id not in stored_ids:
                     row.exec_id += shard.id_base
-                    return row
+                    found = row
+                    if not _has_changed_nothing(row):
+                        return row
             if page.seq >= end_seq:
                 break
-    return None
+    return found
 
 
 def _stored_ids(journal: StoredJournal) -> set[str]:
@@ -313,8 +351,12 @@ def _stored_ids(journal: StoredJournal) -> set[str]:
     return ids
 
 
-def _answers_new_order(report: ExecutionReport) -> bool:
+def _has_changed_nothing(report: ExecutionReport) -> bool:
+    return report.poss_dup or report.reject_reason in _RESENT_INSTEAD
+
+
+def _answers_new_order(report: ExecutionReport, session_id: int) -> bool:
     has_moved_here = bool(report.first_order_id)
-    if has_moved_here or report.poss_dup or report.reject_reason in _RESENT_INSTEAD:
+    if has_moved_here or report.session_id != session_id:
         return False
     return report.exec_type in {api.EXEC_TYPE_NEW, api.EXEC_TYPE_REJECTED}

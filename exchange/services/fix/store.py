@@ -68,6 +68,8 @@ DOUBTS = "doubts"
 """The topic of the notes that those become after a crash: a Doubt under the same key."""
 LOST_ORDERS = "lost_orders"
 """The topic of notes with a LostOrder, under the ExecID of its unsent answer."""
+UNENTERED = "unentered"
+"""The topic of notes with an UnenteredOrder, under the ExecID of the engine's refusal."""
 
 
 class Doubt(NamedTuple):
@@ -96,6 +98,23 @@ class LostOrder(NamedTuple):
     request: list[tuple[int, str]]
     reject_reason: int
     text: str
+
+
+class UnenteredOrder(NamedTuple):
+    """An order that the store lacked, and that was a duplicate or named a symbol that had moved.
+
+    It has changed nothing, so the session asks for it again. If the sequence numbers no longer
+    allow that, the session rejects it.
+
+    Attributes:
+        number: the MsgSeqNum under which it is asked for; 0 if it has to be rejected instead.
+        request: its fields.
+        is_duplicate: otherwise its symbol had moved.
+    """
+
+    number: int
+    request: list[tuple[int, str]]
+    is_duplicate: bool
 
 
 def _v1(op: Operations) -> None:
@@ -469,7 +488,7 @@ class StoredJournal:
         stored_next_in: `next_in` at the last commit.
         is_owned: it is certain, without a commit, that nobody has taken the session over.
         sends_ahead: this connection may send a new order before it is stored.
-        on_search_ended: called when `doubts` or `lost_orders` has news for the counterparty.
+        on_search_ended: called when a search for a lost order has news for the counterparty.
     """
 
     def __init__(self, store: SessionStore, row: Any) -> None:
@@ -538,6 +557,13 @@ class StoredJournal:
         notes.update({exec_id: LostOrder(*value) for exec_id, value in notes.items()})
         return notes
 
+    @cached_property
+    def unentered_orders(self) -> SessionNotes:
+        """The notes of the topic UNENTERED."""
+        notes = self.notes(UNENTERED)
+        notes.update({exec_id: UnenteredOrder(*value) for exec_id, value in notes.items()})
+        return notes
+
     def log(self, direction: str, text: str) -> None:
         """Note a frame that is never resent, or an event."""
         self._entries.append((direction, text))
@@ -580,9 +606,18 @@ class StoredJournal:
     def set_next_in(self, next_in: int) -> None:
         """Set the incoming number. If that changes it, finding a lost order no longer does."""
         if next_in != self.next_in:
+            self.forget_resent_orders()
+            for exec_id, order in list(self.unentered_orders.items()):
+                self.unentered_orders.put(exec_id, order._replace(number=0))
             self.next_in = next_in
             for session_id, doubt in list(self.doubts.items()):
                 self.doubts.put(session_id, doubt._replace(is_same_sequence=False))
+
+    def forget_resent_orders(self) -> None:
+        """Drop the unentered orders that the counterparty has since resent or gap-filled."""
+        for exec_id, order in list(self.unentered_orders.items()):
+            if 0 < order.number < self.next_in:
+                self.unentered_orders.put(exec_id, None)
 
     def note_order_session(self, session_id: int, opened_seq: int | None) -> None:
         """Add an order session's note SENDS_AHEAD, or with None drop it."""

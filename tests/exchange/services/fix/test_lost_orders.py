@@ -8,12 +8,13 @@ import pytest
 
 from exchange.api.v1.fix_service_pb2 import ResetFixSessionRequest
 from exchange.client import UnavailableError
+from exchange.client.calls import symbol_move
 from exchange.client.channel.order_channel import OrderChannel
 from exchange.client.errors import Fault
 from exchange.native.loop import LOOP
 from exchange.native.topics import FIX as NATIVE
 from exchange.protocols.fix.codec import SOH
-from exchange.services.fix import lost_orders, restores
+from exchange.services.fix import lost_orders, restores, store
 from exchange.services.fix.buffered_store import BufferedStore
 from tests.exchange.services.fix.power_switch import PowerSwitch, fix_log, restart, settings
 from tests.exchange.services.fix.rig import Trader
@@ -55,6 +56,30 @@ async def crash_after_sending(v, power, fix, order):
     fix.send(order)
     await eventually(lambda: power.is_off and v.node.core.last_seq > last_seq)
     assert power.crashed_at == {"after a command": 1}
+
+
+async def crash_while_sending(v, power, monkeypatch, fix, order):
+    """Returns what delivers the order late, as the killed gateway's kernel may."""
+    held, write = [], OrderChannel._write_frames  # noqa: SLF001
+
+    def hold(channel):
+        held.append((channel, channel._frames[:]))  # noqa: SLF001
+        channel._frames.clear()  # noqa: SLF001
+        power.is_off = True
+
+    def deliver():
+        power.is_off = False
+        for channel, frames in held:
+            channel._frames.extend(frames)  # noqa: SLF001
+            write(channel)
+
+    with monkeypatch.context() as packet_loss:
+        packet_loss.setattr(OrderChannel, "_write_frames", hold)
+        fix.send(order)
+        await eventually(lambda: held)
+        fix.connection.transport.abort()
+        await v.stop("fix")
+    return deliver
 
 
 def events_in_log(power):
@@ -119,29 +144,14 @@ async def test_no_resend_is_asked_for_while_it_is_in_doubt(tmp_path, power, monk
 
 
 async def test_one_that_arrives_after_the_restart_is_not_asked_for(tmp_path, power, monkeypatch):
-    """The old order session stays open, as if the killed gateway's kernel were retransmitting."""
-    held, write = [], OrderChannel._write_frames  # noqa: SLF001
-
-    def hold(channel):
-        held.append((channel, channel._frames[:]))  # noqa: SLF001
-        channel._frames.clear()  # noqa: SLF001
-        power.is_off = True
-
     monkeypatch.setattr(lost_orders, "LOGON_WAIT_S", 0.3)
     async with venue(tmp_path, "fix", config=settings()) as v:
         fix = await trader(v)
-        with monkeypatch.context() as packet_loss:
-            packet_loss.setattr(OrderChannel, "_write_frames", hold)
-            fix.send(ORDER + "b")
-            await eventually(lambda: held)
-            fix.connection.transport.abort()
-            await v.stop("fix")
+        deliver = await crash_while_sending(v, power, monkeypatch, fix, ORDER + "b")
         await restart(v, power, fix)
         with pytest.raises(ConnectionRefusedError):
             await fix.logon()
-        for channel, frames in held:
-            channel._frames.extend(frames)  # noqa: SLF001
-            write(channel)
+        deliver()
         await eventually(lambda: is_logged(power))
         await fix.logon()
         await fix.expect("150=0|11=b")
@@ -225,6 +235,65 @@ async def test_the_search_goes_on_after_a_reset(tmp_path, power, monkeypatch, re
         if restarts:
             await fix.logon()
         await fix.expect("150=8|11=b")
+        await fix.expect_nothing_more()
+
+
+@pytest.mark.parametrize("copy", [ORDER + "a", ORDER.replace("38=10", "38=7") + "a"])
+@pytest.mark.parametrize("logon", ["resend", "reset", "reset during the search"])
+async def test_a_duplicate_gets_one_answer(tmp_path, power, monkeypatch, copy, logon):
+    async with venue(tmp_path, "fix", config=settings()) as v:
+        fix = await trader(v)
+        await fix.logout()  # The original is of another order session.
+        await fix.logon()
+        await fix.ask(ORDER + "b", "150=0")
+        await fix.ask(ORDER + "c", "150=0")
+        await crash_after_sending(v, power, fix, copy)
+        if logon == "reset during the search":
+            with failing_search(monkeypatch):
+                await restart(v, power, fix)
+                await fix.logon(reset=True)
+        else:
+            await restart(v, power, fix)
+            await fix.logon(reset=logon == "reset")
+        is_retry = logon == "resend" and copy == ORDER + "a"
+        await fix.expect(("150=I" if is_retry else "150=8|103=6") + "|11=a|39=0|38=10")
+        assert len(resend_requests(power)) == (logon == "resend")
+        await fix.logout()
+        await fix.logon(reset=True)
+        await fix.ask(ORDER + "d", "150=0|11=d")
+        await fix.expect_nothing_more()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("logon", ["resend", "reset", "reset and enter again"])
+async def test_one_for_a_moved_symbol_gets_one_answer(tmp_path, power, monkeypatch, logon):
+    async with sharded(tmp_path, "fix", config=settings()) as v:
+        fix = await trader(v)
+        await fix.ask("35=F|11=x|41=a", "150=4")
+        deliver = await crash_while_sending(v, power, monkeypatch, fix, ORDER + "b")
+        arrive = symbol_move._SymbolMover._arrive  # noqa: SLF001
+
+        async def deliver_in_transit(*arguments):  # A later one would leave no event.
+            last_seq = v.node.core.last_seq
+            deliver()
+            await eventually(lambda: v.node.core.last_seq > last_seq)
+            await arrive(*arguments)
+
+        monkeypatch.setattr(symbol_move._SymbolMover, "_arrive", deliver_in_transit)  # noqa: SLF001
+        await v.admin.move_symbol("ABC", "s2")
+        if logon == "reset and enter again":
+            with failing_search(monkeypatch):
+                await restart(v, power, fix)
+                await fix.logon(reset=True)
+                await fix.ask(ORDER + "b", "150=0|11=b")
+        else:
+            await restart(v, power, fix)
+            await fix.logon(reset=logon == "reset")
+            rejection = "150=8|11=b|58=not entered: the symbol is moving to another shard"
+            await fix.expect("150=0|11=b" if logon == "resend" else rejection)
+        if logon != "resend":
+            topics = (store.DOUBTS, store.UNENTERED)
+            await eventually(lambda: not any(power.store.has_note("ALICE", x) for x in topics))
         await fix.expect_nothing_more()
 
 

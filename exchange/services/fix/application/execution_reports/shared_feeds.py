@@ -206,7 +206,9 @@ class SharedReportFeed:
     Each session then gets its own answer with its own rights.
 
     Attributes:
-        seq: every report up to this event has been handed over.
+        seq: every report up to this event has been handed over. It never goes back: a read resumes
+            after it, also after frames that the native path took, and a node whose log is shorter
+            refuses that read, which ends the feed.
         epoch: the shard's `forks` include all up to this primary's.
         started: set once `seq` is known, or the feed has ended.
     """

@@ -65,6 +65,7 @@ from exchange.services.fix.application.translation.order_ids import (
     stated_order_id,
 )
 from exchange.services.fix.application.translation.quotes import QuoteRequest
+from exchange.services.fix.store import UnenteredOrder
 from exchange.services.runtime import Shard
 from exchange.services.runtime.state.rewinding import known_forks, last_kept
 
@@ -451,11 +452,46 @@ class ExecutionTracker:
                 request = self._pop_lost_order(exec_id)
                 if order.reject_reason:  # An acknowledgement was sent when it was read.
                     reject(peer, request, order.reject_reason, order.text, event=exec_id)
+        journal.forget_resent_orders()
+        for exec_id, unentered in journal.unentered_orders.items():
+            if not unentered.number:
+                peer.spawn(self._reject_unentered(exec_id, unentered))
         unknowable = {key: doubt for key, doubt in journal.doubts.items() if doubt.is_unknowable}
         for session_id in unknowable:
             journal.doubts.put(session_id, None)
         for number in sorted({doubt.number for doubt in unknowable.values()}):
             self._send_news("Outcome unknown", f"check message {number}, if it was a request")
+
+    async def _reject_unentered(self, exec_id: int, unentered: UnenteredOrder) -> None:
+        """Reject a lost order that has changed nothing, and that can no longer be asked for."""
+        peer, notes = self.peer, self.peer.journal.unentered_orders
+        request = self._lost_request(unentered.request)
+        order = await self._order_with_id_of(request)
+        if exec_id not in notes or self._is_over():
+            return
+        notes.put(exec_id, None)
+        if unentered.is_duplicate:
+            text = f"ClOrdID (11) {request[11]} has been used; choose another"
+            if order:
+                order.cl_ord_id = request[11]
+                self.reporter.status(order, (103, 6), (58, text), exec_type="8")
+            else:
+                reject(peer, request, _DUPLICATE, text)
+        elif not (order or request[11] in self.waiting):  # else the new shard has got it after all
+            reject(peer, request, 0, "not entered: the symbol is moving to another shard")
+
+    async def _order_with_id_of(self, request: FixMessage) -> api.Order | None:
+        """The order that has a request's ClOrdID, on any shard. This waits through an outage."""
+        while True:
+            try:
+                response = await self.peer.client.call(self.naming.lookup(request[11], 0, request))
+                await self.peer.know([response.order.symbol])
+            except (RefusedError, InvalidRequestError, SeqNotAvailableError):
+                return None  # The id names no order, or several.
+            except (UnavailableError, OverloadedError):
+                await asyncio.sleep(RETRY_S)
+            else:
+                return cast("api.Order", response.order)
 
     def _on_lost_order(
         self, report: AnyReport, terms_reports: dict[int, pb.ExecutionReport]
@@ -468,13 +504,13 @@ class ExecutionTracker:
             self._on_event(report, terms_reports, None)
 
     def _pop_lost_order(self, exec_id: int) -> FixMessage:
-        implied = (1, self.peer.first_account())  # An order without an Account gets this one.
-        stated = [
-            (tag, text)
-            for tag, text in self._lost_orders[exec_id].request
-            if (tag, text) != implied
-        ]
+        request = self._lost_request(self._lost_orders[exec_id].request)
         self._lost_orders.put(exec_id, None)
+        return request
+
+    def _lost_request(self, known_fields: list[tuple[int, str]]) -> FixMessage:
+        implied = (1, self.peer.first_account())  # An order without an Account gets this one.
+        stated = [(tag, text) for tag, text in known_fields if (tag, text) != implied]
         return FixMessage([(35, "D"), *stated])
 
     def _pop_lost_orders(self, shard: Shard, after_seq: int) -> list[FixMessage]:
