@@ -98,7 +98,8 @@ check-all: ## every check, for hours; lists what failed or could not run
 # It upgrades a running cluster only from the latest, and leaves out the tests in LONGEST.
 BETWEEN = (test_venues or test_rolling_upgrade or test_paper_listings) and (0.2.0 or 0.3.0) \
   or test_rolling_upgrade and 0.1.0
-LONGEST = test_make_demo or test_the_wheel_of_make_wheel or test_venues and 0.4.0-cold
+LONGEST = test_make_demo or test_the_wheel_of_make_wheel or test_the_git_url \
+  or test_venues and 0.4.0-cold
 test-releases: releases ## the slow compatibility tests, rolling upgrades and tutorials; needs PostgreSQL
 	$(BIN)/python -m pytest -n 2 --dist worksteal -m "slow or conformance" tests/compatibility \
 	  tests/chaos/test_rolling_upgrade.py tests/e2e/test_tutorials.py \

@@ -1,4 +1,4 @@
-"""Run the tutorials in a shell outside the checkout, from wheels and from `make demo`.
+"""Run the tutorials in a shell outside the checkout, from wheels, a git URL and `make demo`.
 
 The only differences from the pages are free ports and a longer timeout for `exctl`.
 """
@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -18,6 +19,7 @@ from pathlib import Path
 
 import pytest
 
+from exchange.native.build_cache import cache_folder
 from tests.manual.shell import Shell
 from tests.manual.source_copy import copy_source
 from tests.manual.transcripts import agrees, shown
@@ -40,6 +42,7 @@ SAVED_FILE = re.compile(r"as\s`([\w.]+)`:\n\n```\w+\n(.*?)^```$", re.MULTILINE |
 
 PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
 OFFLINE = ("--no-deps", "--no-index", "--no-cache-dir")
+INDEX_SETTING = re.compile(r"(?i)PIP_|SSL_CERT_|(https?|no)_proxy")
 NO_COMPILER = {"PATH": os.environ["PATH"], "CC": "false", "CXX": "false"}
 
 
@@ -62,20 +65,37 @@ def install_built_wheel(folder: Path) -> Path:
     return folder / "env/bin"
 
 
-def start_on_free_ports(shell: Shell, command: str) -> tuple[int, str]:
-    status, output = shell.run(f"{command} --port 0")
-    assert output.count("the native engine is not built") == 1, output
-    return status, output
+def install_as_shown(folder: Path, page: str, *, leaving_out: str = "") -> Shell:
+    """Run a page's first `sh` block on this checkout's last commit, with the package index."""
+    shell = Shell(folder, Path(sys.base_prefix, "bin"))
+    variables = {name: value for name, value in os.environ.items() if INDEX_SETTING.match(name)}
+    variables |= {"REPOSITORY_URL": ROOT.as_uri(), "LOCKSTEP_BUILD_CACHE": str(cache_folder())}
+    shell.run(shlex.join(["export", *(f"{name}={value}" for name, value in variables.items())]))
+    commands = tutorial(page).split("```sh\n")[1].split("```")[0].splitlines()
+    if "venv" not in commands[0]:
+        commands.insert(0, "python3 -m venv .venv && . .venv/bin/activate")
+    for command in commands:
+        if not (leaving_out and command.startswith(leaving_out)):
+            status, output = shell.run(command)
+            assert status == 0, f"$ {command}\n{output}"
+    return shell
 
 
-def follow(shell: Shell, page: str) -> None:
+def tutorial(name: str) -> str:
+    return (ROOT / f"docs/tutorials/{name}.md").read_text("utf-8")
+
+
+def follow(shell: Shell, page: str, *, is_native: bool = False) -> None:
     for name, content in SAVED_FILE.findall(page):
         (shell.folder / name).write_text(content)
     steps = list(shown(page))
     assert steps
     for step in steps:
-        run = start_on_free_ports if step.command.startswith("exchange up") else Shell.run
-        status, output = run(shell, step.command)
+        if step.command.startswith("exchange up"):
+            status, output = shell.run(f"{step.command} --port 0")
+            assert output.count("the native engine is not built") == (not is_native), output
+        else:
+            status, output = shell.run(step.command)
         assert status == step.status, f"$ {step.command}\n{output}"
         assert agrees(step.output, output), f"$ {step.command}\n{output}"
 
@@ -137,20 +157,34 @@ def test_the_wheel_of_make_wheel_trades_natively_with_its_own_openssl(tmp_path):
 
 
 def test_the_backtest_of_the_readme_is_that_of_the_tutorial():
-    steps = shown((ROOT / "docs/tutorials/backtest.md").read_text("utf-8"))
+    steps = shown(tutorial("backtest"))
 
     assert f"\n{next(steps).command}\n" in readme_section("Backtest a strategy")
 
 
-# One test, so that parallel workers do not each build the wheel.
-def test_the_tutorials_print_what_they_show(tmp_path):
-    programs = install_wheel(tmp_path)
+def follow_all(folder: Path, programs: Path, *, is_native: bool) -> None:
     for pages in SESSIONS:
-        shell = Shell(tmp_path / pages[0], programs)
+        shell = Shell(folder / pages[0], programs)
         _, origin = shell.run("python -c 'import exchange; print(exchange.__file__)'")
         assert Path(origin).is_relative_to(programs.parent)
         try:
             for name in pages:
-                follow(shell, (ROOT / f"docs/tutorials/{name}.md").read_text("utf-8"))
+                follow(shell, tutorial(name), is_native=is_native)
         finally:
             shell.run("exchange down")
+
+
+# One test, so that parallel workers do not each build the wheel.
+def test_the_tutorials_print_what_they_show(tmp_path):
+    follow_all(tmp_path, install_wheel(tmp_path), is_native=False)
+
+
+@pytest.mark.timeout(2400)
+def test_the_git_url_installs_what_the_tutorials_need(tmp_path):
+    environment = install_as_shown(tmp_path / "user", "getting-started").folder / ".venv"
+    follow_all(tmp_path, environment / "bin", is_native=True)
+
+    # The venue above stands in for that of `uv tool install`.
+    bot = install_as_shown(tmp_path / "bot", "bot-testing", leaving_out="uv ")
+    bot.run(f"export LOCKSTEP_PROGRAM={environment}")
+    follow(bot, tutorial("bot-testing"))
