@@ -97,7 +97,7 @@ class Care:
         return self.site.shell(command).stdout
 
     def renewal(self):
-        self.site.shell(quoted("certificates.md", "exctl pki renew").replace("DATA", "prod"))
+        self.site.shell(quoted("certificates.md", "exctl pki renew DATA").replace("DATA", "prod"))
         for name in (*self.places, "services"):
             for file in (self.prod / name).iterdir():
                 if (new := self.prod / "pki" / file.name).is_file():
