@@ -83,6 +83,10 @@ async def trade_and_withdraw(page, secret):
     await expect(figure(page, "Holding")).to_have_text("0.1000 ETH")
     await go(page, "Wallet")
     await click(page, "Withdraw ETH")
+    await fill(page, {"Amount": "0.05", "Address or bank account": "bc1-typo"})
+    await click(page.get_by_role("dialog"), "Withdraw")
+    await expect(page.get_by_role("dialog")).to_contain_text("0x and 40 hex digits")
+    await expect(page.get_by_text("Confirm withdrawal")).to_have_count(0)
     to = {"Address or bank account": OWN_WALLET, "Authenticator code": code_of(secret, 30)}
     await complete(page, {"Amount": "0.05"} | to, "Withdraw", "Confirm")
 

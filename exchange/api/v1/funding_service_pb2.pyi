@@ -346,6 +346,26 @@ class CancelWithdrawalResponse(_message.Message):
     payment: Payment
     def __init__(self, payment: _Optional[_Union[Payment, _Mapping]] = ...) -> None: ...
 
+class CheckWithdrawalAddressRequest(_message.Message):
+    __slots__ = ("member", "account", "asset", "address", "memo", "network")
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    ASSET_FIELD_NUMBER: _ClassVar[int]
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    MEMO_FIELD_NUMBER: _ClassVar[int]
+    NETWORK_FIELD_NUMBER: _ClassVar[int]
+    member: str
+    account: str
+    asset: str
+    address: str
+    memo: str
+    network: str
+    def __init__(self, member: _Optional[str] = ..., account: _Optional[str] = ..., asset: _Optional[str] = ..., address: _Optional[str] = ..., memo: _Optional[str] = ..., network: _Optional[str] = ...) -> None: ...
+
+class CheckWithdrawalAddressResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
 class AddWithdrawalAddressRequest(_message.Message):
     __slots__ = ("member", "account", "asset", "address", "memo", "label", "code", "request_id", "network")
     MEMBER_FIELD_NUMBER: _ClassVar[int]

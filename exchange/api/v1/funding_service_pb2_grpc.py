@@ -90,6 +90,11 @@ class FundingServiceStub:
                 request_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.CreateWithdrawalRequest.SerializeToString,
                 response_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.CreateWithdrawalResponse.FromString,
                 _registered_method=True)
+        self.CheckWithdrawalAddress = channel.unary_unary(
+                '/exchange.api.v1.FundingService/CheckWithdrawalAddress',
+                request_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.CheckWithdrawalAddressRequest.SerializeToString,
+                response_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.CheckWithdrawalAddressResponse.FromString,
+                _registered_method=True)
         self.ListWithdrawals = channel.unary_unary(
                 '/exchange.api.v1.FundingService/ListWithdrawals',
                 request_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.ListWithdrawalsRequest.SerializeToString,
@@ -258,6 +263,13 @@ class FundingServiceServicer:
 
     def CreateWithdrawal(self, request, context):
         """Requests a withdrawal, and takes its amount from the account.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def CheckWithdrawalAddress(self, request, context):
+        """Checks a withdrawal's address and memo against its network, and requests nothing.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -446,6 +458,11 @@ def add_FundingServiceServicer_to_server(servicer, server):
                     servicer.CreateWithdrawal,
                     request_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.CreateWithdrawalRequest.FromString,
                     response_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.CreateWithdrawalResponse.SerializeToString,
+            ),
+            'CheckWithdrawalAddress': grpc.unary_unary_rpc_method_handler(
+                    servicer.CheckWithdrawalAddress,
+                    request_deserializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.CheckWithdrawalAddressRequest.FromString,
+                    response_serializer=exchange_dot_api_dot_v1_dot_funding__service__pb2.CheckWithdrawalAddressResponse.SerializeToString,
             ),
             'ListWithdrawals': grpc.unary_unary_rpc_method_handler(
                     servicer.ListWithdrawals,
@@ -836,6 +853,33 @@ class FundingService:
             '/exchange.api.v1.FundingService/CreateWithdrawal',
             exchange_dot_api_dot_v1_dot_funding__service__pb2.CreateWithdrawalRequest.SerializeToString,
             exchange_dot_api_dot_v1_dot_funding__service__pb2.CreateWithdrawalResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def CheckWithdrawalAddress(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/exchange.api.v1.FundingService/CheckWithdrawalAddress',
+            exchange_dot_api_dot_v1_dot_funding__service__pb2.CheckWithdrawalAddressRequest.SerializeToString,
+            exchange_dot_api_dot_v1_dot_funding__service__pb2.CheckWithdrawalAddressResponse.FromString,
             options,
             channel_credentials,
             insecure,

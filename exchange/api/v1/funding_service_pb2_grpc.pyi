@@ -55,6 +55,8 @@ class FundingServiceStub:
     """Lists deposits."""
     CreateWithdrawal: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.CreateWithdrawalRequest, _funding_service_pb2.CreateWithdrawalResponse]
     """Requests a withdrawal, and takes its amount from the account."""
+    CheckWithdrawalAddress: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.CheckWithdrawalAddressRequest, _funding_service_pb2.CheckWithdrawalAddressResponse]
+    """Checks a withdrawal's address and memo against its network, and requests nothing."""
     ListWithdrawals: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.ListWithdrawalsRequest, _funding_service_pb2.ListWithdrawalsResponse]
     """Lists withdrawals."""
     CancelDeposit: _grpc.UnaryUnaryMultiCallable[_funding_service_pb2.CancelDepositRequest, _funding_service_pb2.CancelDepositResponse]
@@ -119,6 +121,8 @@ class FundingServiceAsyncStub(FundingServiceStub):
     """Lists deposits."""
     CreateWithdrawal: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.CreateWithdrawalRequest, _funding_service_pb2.CreateWithdrawalResponse]  # type: ignore[assignment]
     """Requests a withdrawal, and takes its amount from the account."""
+    CheckWithdrawalAddress: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.CheckWithdrawalAddressRequest, _funding_service_pb2.CheckWithdrawalAddressResponse]  # type: ignore[assignment]
+    """Checks a withdrawal's address and memo against its network, and requests nothing."""
     ListWithdrawals: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.ListWithdrawalsRequest, _funding_service_pb2.ListWithdrawalsResponse]  # type: ignore[assignment]
     """Lists withdrawals."""
     CancelDeposit: _aio.UnaryUnaryMultiCallable[_funding_service_pb2.CancelDepositRequest, _funding_service_pb2.CancelDepositResponse]  # type: ignore[assignment]
@@ -246,6 +250,14 @@ class FundingServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_funding_service_pb2.CreateWithdrawalResponse, _abc.Awaitable[_funding_service_pb2.CreateWithdrawalResponse]]:
         """Requests a withdrawal, and takes its amount from the account."""
+
+    @_abc_1.abstractmethod
+    def CheckWithdrawalAddress(
+        self,
+        request: _funding_service_pb2.CheckWithdrawalAddressRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_funding_service_pb2.CheckWithdrawalAddressResponse, _abc.Awaitable[_funding_service_pb2.CheckWithdrawalAddressResponse]]:
+        """Checks a withdrawal's address and memo against its network, and requests nothing."""
 
     @_abc_1.abstractmethod
     def ListWithdrawals(

@@ -40,6 +40,7 @@ SERVICE_OF = {
     'ChangePassword': 'LoginService',
     'ChangePhone': 'NoticeService',
     'ChangeWatchlists': 'WatchlistService',
+    'CheckWithdrawalAddress': 'FundingService',
     'CloseAmlAlert': 'KycService',
     'CloseCustomer': 'SupportService',
     'CloseSession': 'AdminService',

@@ -179,15 +179,30 @@ class CustomerFundingServicer:
                 and is_verified
                 and self._is_callers_own(draft.account_id, caller)
             )
-            if self._always_needs_review(draft):
+            if await self._always_needs_review(draft):
                 is_approved = False
             return await books.change(draft, is_approved=is_approved)
 
         withdrawal = await books.exclusively(create)
         return await self._withdrawal_response(withdrawal, call)
 
-    def _always_needs_review(self, withdrawal: Payment) -> bool:
-        """True for the venue's own money, and for a manual payout of an asset that is stopped."""
+    async def CheckWithdrawalAddress(
+        self, request: pb.CheckWithdrawalAddressRequest, call: Call
+    ) -> pb.CheckWithdrawalAddressResponse:
+        """Refuse a destination as CreateWithdrawal would, apart from the allow-list."""
+        owner = await owner_of(self._ctx, request, call.principal)
+        address, memo = _checked_destination(request)
+        self._networks.check_destination(self._chosen_terms(request), address, memo)
+        await require_payable(self._lists, address, owner.account_id)
+        return pb.CheckWithdrawalAddressResponse()
+
+    async def _always_needs_review(self, withdrawal: Payment) -> bool:
+        """True for the venue's own money, and for a manual payout of an asset that is stopped.
+
+        Also for a payout to another account's deposit address, which staff must credit there.
+        """
+        if await self._lists.find(withdrawal.address):
+            return True
         if self._payouts.house_guard.is_guarded(withdrawal.account_id):
             return True
         is_manual = withdrawal.custodian == MANUAL

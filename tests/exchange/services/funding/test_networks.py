@@ -118,6 +118,27 @@ async def test_a_withdrawal_to_a_listed_address_is_refused_unless_another_accoun
             await add(d, [OWN[3], WALLET.lower()])
 
 
+async def test_a_withdrawal_to_another_accounts_deposit_address_always_needs_review(tmp_path):
+    async with with_ether(tmp_path) as d:
+        await d.staff("SetFundingAsset", terms={"asset": "ETH", **OPEN_LIST, "auto_limit": "5"})
+        await add(d, OWN[:2])
+        made = (await d.staff("CreateDeposit", asset="ETH", amount="9", **ANN)).payment
+        await d.settle(made.id, "completed", reference="in")
+        for address, state in ((WALLET, "approved"), (await address_of(d, "bob"), "review")):
+            await d.staff("AddWithdrawalAddress", asset="ETH", address=address, **ANN)
+            await d.reaches(await d.withdraw("1", asset="ETH", address=address), state)
+
+
+async def test_an_address_can_be_checked_without_a_withdrawal(tmp_path):
+    async with with_ether(tmp_path) as d:
+        await add(d, OWN[:1])
+        await call(d.ann, "CheckWithdrawalAddress", asset="ETH", address=WALLET)
+        for address, problem in ((BITCOIN, "looks like a Bitcoin"), (OWN[0], "the venue itself")):
+            with pytest.raises(ClientError, match=problem):
+                await call(d.ann, "CheckWithdrawalAddress", asset="ETH", address=address)
+        assert not (await d.staff("ListWithdrawals")).payments
+
+
 async def test_a_full_export_tops_up_a_list(tmp_path):
     async with with_ether(tmp_path) as d:
         await add(d, OWN[1:2])

@@ -179,6 +179,7 @@ function withdrawOn(me, account, terms, addresses) {
   async function onSubmit({ to, ...values }) {
     await requireAvailable(values.amount);
     const { address, memo } = listed.find((row) => row.id === to) ?? values;
+    await api("POST", "/withdrawals/address-check", { account, asset, network, address, memo });
     const net = toUnits(values.amount) - toUnits(fee);
     const text = html`<p>
         ${amount(values.amount, asset)} leaves your account. After the fee,${" "}
