@@ -32,6 +32,10 @@ class UnitsOption:
             )
         return is_integer and self.setting != DISPLAY
 
+    def is_ambiguous(self, text: str, decimals: int) -> bool:
+        """Whether a typed number counts smallest units only because no units were chosen."""
+        return self.setting is None and self.is_raw(text, "") and bool(decimals and int(text))
+
     def read(self, text: str, decimals: int, option: str, unit: str) -> int:
         """A typed number in smallest units, each 10**-decimals of `unit`. Raises ValueError."""
         from exchange.client.decimals import decimal_of, scaled
@@ -39,7 +43,7 @@ class UnitsOption:
 
         if not self.is_raw(text, option):
             return scaled(text, decimals, option, NOTIONAL_MAX)
-        if self.setting is None and decimals and int(text):
+        if self.is_ambiguous(text, decimals):
             warn(
                 f"warning: {option} {text} counts smallest units, so it means "
                 f"{decimal_of(int(text), decimals):f} {unit}. For {text} {unit} write {text}.0 or "

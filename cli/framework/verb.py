@@ -71,6 +71,20 @@ class App:
         """How to read the options that depend on `--units`."""
         return UnitsOption(self.connection.units)
 
+    def booked_quantity(self, text: str, decimals: int, option: str, symbol: str) -> int:
+        """As `units.read`, but from edition 0.5 a number with two meanings raises UsageError."""
+        if self.units.is_ambiguous(text, decimals):
+            from exchange.client.decimals import decimal_of
+            from exchange.model.venue.editions import EDITIONS, default_of
+
+            edition = self.run(lambda client: client.get_edition()).edition
+            if edition in EDITIONS and default_of(edition, "explicit_units"):
+                raise click.UsageError(
+                    f"{option} {text} is ambiguous. For {text} {symbol}, pass --units display; "
+                    f"for {decimal_of(int(text), decimals):f} {symbol}, pass --units raw"
+                )
+        return self.units.read(text, decimals, option, symbol)
+
     # One event loop for all calls of a command: grpc's own threads outlive a loop that was closed.
     @cached_property
     def _runner(self) -> asyncio.Runner:

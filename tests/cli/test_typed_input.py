@@ -58,15 +58,14 @@ def test_a_typed_line(typed, line, code, text):
 
 
 @pytest.mark.parametrize(
-    ("name", "setting", "qty", "booked", "warns"),
+    ("name", "setting", "qty", "booked"),
     [
-        ("u1", "", "2", "0.00000002", True),
-        ("u2", "raw", "2", "0.00000002", False),
-        ("u3", "display", "2", "2", False),
-        ("u4", "", "0.5", "0.5", False),
+        ("u2", "raw", "2", "0.00000002"),
+        ("u3", "display", "2", "2"),
+        ("u4", "", "0.5", "0.5"),
     ],
 )
-def test_a_delivery_prints_what_it_booked(typed, monkeypatch, *, name, setting, qty, booked, warns):
+def test_a_delivery_prints_what_it_booked(typed, monkeypatch, *, name, setting, qty, booked):
     monkeypatch.setenv("EXCTL_UNITS", setting)
     typed(f"member add {name}")
     result = typed(f"cash deliver {name} {name} BTC-USD {qty} --reason x")
@@ -75,7 +74,19 @@ def test_a_delivery_prints_what_it_booked(typed, monkeypatch, *, name, setting, 
         == typed(f"positions --member {name}").stdout.split()[-1]
         == booked
     )
-    assert ("means 0.00000002 BTC-USD" in result.stderr) == warns
+    assert "smallest units" not in result.stderr
+
+
+def test_an_ambiguous_delivery_is_refused_from_edition_05(typed):
+    typed("member add u1")
+    line = "cash deliver u1 u1 BTC-USD 2 --reason x"
+    assert "for 0.00000002 BTC-USD, pass --units raw" in typed(line, 2).stderr
+    assert "BTC-USD" not in typed("positions --member u1").stdout
+    typed("edition set 0.4 --yes")
+    try:
+        assert "means 0.00000002 BTC-USD" in typed(line).stderr
+    finally:
+        typed("edition set 0.5 --yes")
 
 
 def test_displayed_units_in_every_command(typed, exctl, monkeypatch):

@@ -117,7 +117,7 @@ def deliver(
 
     symbol = terms["symbol"]
     decimals = app.run(lambda client: client.qty_decimals(symbol))
-    qty = app.units.read(terms["qty"], decimals, "QTY", symbol)
+    qty = app.booked_quantity(terms["qty"], decimals, "QTY", symbol)
     price, reason = terms["price"] or 0, _with_basis(reason, qty, terms)
     if terms["cost"] and not price:  # the engine keeps a cost of its own, for `portfolio`
         listed = app.run(lambda client: client.get_instrument(symbol))

@@ -75,7 +75,7 @@ def correct(
     units = price_units(price, InstrumentScale.of(traded).prices) if price is not None else 0
     new_qty = 0
     if qty is not None:
-        new_qty = app.units.read(qty, traded.qty_decimals, "--qty", traded.symbol)
+        new_qty = app.booked_quantity(qty, traded.qty_decimals, "--qty", traded.symbol)
         if new_qty <= 0:
             raise click.UsageError(f"--qty {qty} must be above 0; `exctl bust` removes a trade")
 

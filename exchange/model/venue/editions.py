@@ -93,6 +93,9 @@ DEFAULTS: Final = {
     "loans_hold_unsettled": EditionDefault(
         _since("0.5"), "`hold_unsettled` is turned on when a venue first charges interest on loans"
     ),
+    "explicit_units": EditionDefault(
+        _since("0.5"), "exctl refuses to deliver or correct a quantity whose unit is ambiguous"
+    ),
     "await_mirror": EditionDefault(
         _since("0.5"), "a returning shard waits for the limits and halts that it missed"
     ),
