@@ -14,10 +14,12 @@ from cli.local.ports import free_port
 from exchange.client import ClientError, instrument
 from exchange.client.messages import Instrument
 from exchange.config.node_config import OuchConfig
+from exchange.feeds.refdata.instrument_versions import InstrumentVersions
 from exchange.services.kafka.records import TOPICS
 from tests.exchange.services.audit.rig import exctl
 from tests.exchange.services.fix.rig import Trader
 from tests.exchange.services.reporting.test_reports import ALICE, BOB
+from tests.exchange.services.test_sharded import both
 from tests.ouch_rig import OuchClient, enter, ouch_endpoint
 from tests.service_rig import venue
 from tests.waiting import eventually
@@ -150,6 +152,26 @@ async def test_the_terms_outlive_pruning(tmp_path):
         then = directory.named_at("NEW", seq)
         assert (then.symbol, then.qty_decimals, then.isin) == ("OLD", 0, OLD_ISIN)
         assert directory.named_at("OLD", v.node.core.last_seq).symbol == "NEW"
+
+
+async def test_a_symbol_that_returns_to_a_shard_leaves_a_record_of_its_former_terms(tmp_path):
+    async with both(tmp_path) as v:
+        await v.admin.move_symbol("ABC", "s2")
+        await v.admin.move_symbol("ABC", "s1")
+        assert not await v.admin.list_records("instrument.former")
+
+        before = v.node.core.last_seq
+        await v.admin.move_symbol("ABC", "s2")
+        await v.admin.update_instrument(Instrument(symbol="ABC", isin=NEW_ISIN), ["isin"])
+        await v.client("alice").submit_order("ABC", "buy", 1, "100")
+        await v.admin.move_symbol("ABC", "s1")
+
+        # This is all that a reader has after a restart.
+        directory, versions = v.node.core.directory, InstrumentVersions()
+        versions.load(directory.records)
+        number = directory.instrument_by_symbol("ABC").instrument_id
+        assert versions.at(number, before).isin == ""
+        assert versions.changed_seq < directory.versions.changed_seq  # before the order arrives
 
 
 async def lose_terms(v):

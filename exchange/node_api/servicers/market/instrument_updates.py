@@ -11,7 +11,7 @@ from exchange.errors import ClientFault
 from exchange.model.command import UpdateInstrument
 from exchange.model.enums import InstrumentStatus
 from exchange.model.market.former_terms import reads_differently
-from exchange.model.market.instrument import mask_of, masked
+from exchange.model.market.instrument import Instrument, mask_of, masked
 from exchange.model.store.namespaces import FORMER_TERMS as NAMESPACE
 from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.units import PRICE_MAX
@@ -69,6 +69,11 @@ class InstrumentUpdates:
         old = self._core.directory.instrument(command.instrument.instrument_id)
         if old is None or not reads_differently(old, masked(old, command.instrument, command.mask)):
             return None
-        key = f"{old.instrument_id}.{self._core.last_seq}"
-        value = msgspec.json.encode(old)
-        return PutRecord(ANY_VERSION, NAMESPACE, key, value, f"former-{key}", command.operator)
+        return former_terms_record(old, self._core.last_seq, command.operator)
+
+
+def former_terms_record(old: Instrument, last_seq: int, operator: str) -> PutRecord:
+    """The record which says that an instrument had these terms until the record is written."""
+    key = f"{old.instrument_id}.{last_seq}"
+    value = msgspec.json.encode(old)
+    return PutRecord(ANY_VERSION, NAMESPACE, key, value, f"former-{key}", operator)

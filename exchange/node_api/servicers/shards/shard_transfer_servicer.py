@@ -16,6 +16,8 @@ from exchange.api.v1 import shard_transfer_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.feeds.refdata.shard_map import debited
 from exchange.model.command import Command
+from exchange.model.enums import InstrumentStatus
+from exchange.model.market.former_terms import reads_differently
 from exchange.model.money.risk import POSITION_MAX
 from exchange.model.money.transfer import OUTSIDE, Transfer, TransferLeg
 from exchange.model.store import shard_moves as model
@@ -40,6 +42,7 @@ from exchange.model.wire.codec import encode_command
 from exchange.node_api.older_rules.parcel_halts import halting_writes
 from exchange.node_api.policies.shard_guard import ShardGuard
 from exchange.node_api.servicers.admin_submitter import AdminFields, AdminSubmitter
+from exchange.node_api.servicers.market.instrument_updates import former_terms_record
 from exchange.node_api.servicers.money.debits import answer_debit
 from exchange.rpc.access.permissions import Permission, allows
 from exchange.rpc.access.principal import member_id_of, readable_member_id
@@ -48,7 +51,7 @@ from exchange.rpc.ports import Core
 from exchange.rpc.translate import field_checks as check
 from exchange.rpc.translate.admin_outcome import raise_if_refused, read_outcome
 from exchange.rpc.translate.header import response_header
-from exchange.rpc.translate.missed_halts import with_missed_halts
+from exchange.rpc.translate.missed_halts import parcel_head, with_missed_halts
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.rpc.translate.named import named_account, named_instrument, named_member
 from exchange.rpc.translate.page_token import decode_named_token, encode_page_token, page_size
@@ -277,6 +280,7 @@ class ShardTransferServicer:
         async with self._guard.controlling:
             await self._core.query(lambda _: None)  # lets the copy of the records catch up
             if self._directory.rules_version >= RULES_11:
+                await self._record_former_terms(command)
                 command = with_missed_halts(self._directory, command, request.known_halts)
                 if request.check_credit and self._directory.rules_version >= RULES_12:
                     command = replace(command, cancels=command.cancels | CHECKS_CREDIT)
@@ -289,6 +293,19 @@ class ShardTransferServicer:
         imported = read_outcome(outcome, self._directory)
         header = response_header(self._core, outcome.batch.head.log_index)
         return pb.ImportSymbolResponse(header=header, poss_dup=imported.poss_dup)
+
+    async def _record_former_terms(self, command: ImportSymbol) -> None:
+        """Keep the terms of this shard's earlier events, if the symbol returns with others.
+
+        The record precedes the import, whose own events have the new terms. It is true even if the
+        import is refused.
+        """
+        if (head := parcel_head(self._directory, command)) is None:
+            return
+        old = self._directory.instrument_by_symbol(head.instrument.symbol)
+        if old and old.status == InstrumentStatus.MOVED and reads_differently(old, head.instrument):
+            record = former_terms_record(old, self._core.last_seq, command.operator)
+            raise_if_refused(await self._core.submit(encode_command(record), 1))
 
     def _step(
         self, step: pb.MoveStep, state: str, call: Call
