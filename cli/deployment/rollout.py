@@ -107,7 +107,7 @@ class Rollout:
 
     def run(self) -> None:
         state = self._state()
-        write_monitoring(self._venue, self._configs, self._deployment)
+        write_monitoring(self._venue, self._configs, self._deployment, self._job())
         self._write_reloaded_files()
         action = "installing" if self._options.wheel else "checking"
         self._report(f"{action} packages on {', '.join(host.name for host in self._hosts)}")
@@ -136,6 +136,12 @@ class Rollout:
                 self._watch.await_all_copies(len(self._deployment.services))
             self._make_first_backups()
         self._report_exceptions()
+
+    def _job(self) -> str:
+        """Its name in Prometheus. The nodes of a further shard are named after its directory."""
+        name = self._venue.resolve().name
+        is_shard = all(node.name.startswith(f"{name}-") for node in self._nodes)
+        return f"lockstep-{name}" if is_shard else "lockstep"
 
     def _survey(self) -> None:
         """A host that is not to be changed may be down. A forced run goes on without one."""

@@ -45,8 +45,8 @@ def read_nodes(venue: Path) -> list[NodeConfig]:
     configs = [load_config(path) for path in sorted(venue.glob("*/node.toml"))]
     if configs and not (venue / PKI_DIR).exists():
         raise OperatorFault(
-            f"{venue} has nodes, but no {PKI_DIR}/. If it is a shard, `exchange install` cannot "
-            "install it: copy each node's folder to its host, as in docs/handbook/shards.md. "
+            f"{venue} has nodes, but no {PKI_DIR}/. If it is a shard, link {venue / PKI_DIR} to "
+            f"the {PKI_DIR}/ of its venue, as in docs/handbook/shards.md. "
             f"Otherwise restore {PKI_DIR}/ from your copy of {venue}"
         )
     if not configs or not (venue / PKI_DIR / "ca.pem").exists():

@@ -14,4 +14,6 @@ async def run(ctx: Context[NoConfig]) -> None:
     await run_mirror(ctx.client, ctx.alarm)
 
 
-SERVICE = Service(run, summary="Copies the directory, members, limits and keys to all shards")
+SERVICE = Service(
+    run, summary="Copies the directory, members, limits and keys to all shards", if_configured=True
+)

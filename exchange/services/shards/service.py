@@ -14,4 +14,8 @@ async def run(ctx: Context[NoConfig]) -> None:
     await run_courier(ctx.client, ctx.alarm)
 
 
-SERVICE = Service(run, summary="Finishes and repairs transfers and symbol moves between shards")
+SERVICE = Service(
+    run,
+    summary="Finishes and repairs transfers and symbol moves between shards",
+    if_configured=True,
+)

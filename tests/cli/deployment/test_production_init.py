@@ -6,6 +6,7 @@ import json
 import shutil
 import tomllib
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from click.testing import CliRunner
@@ -14,8 +15,12 @@ from sqlalchemy import make_url
 from cli.deployment import venue_parts
 from cli.deployment.deployment_file import read_deployment
 from cli.deployment.mail_server import MailServer
+from cli.deployment.remote_host import RemoteHost
+from cli.deployment.venue_watch import VenueWatch
 from cli.exchange import main
 from cli.security import pki
+from exchange import __version__
+from exchange.services.runtime.definition import choose_services
 
 THREE = "--edition 0.5 --hosts a.test,b.test,c.test"
 WHOLE = f"{THREE} --services b.test,c.test --public-name exchange.test"
@@ -197,8 +202,23 @@ def test_install_makes_no_second_authority_for_a_running_database(monkeypatch):
     assert not (PROD / "database-pki").exists()
 
 
-def test_the_installer_refuses_a_shard_and_names_the_way():
+def test_a_shards_nodes_are_installed_through_a_link_to_the_venues_authority(monkeypatch):
     exchange(f"init prod {WHOLE}")
     exchange("init s2 --hosts d.test,e.test,f.test --shard-of prod")
+    assert "link s2/pki to the pki/ of its venue" in exchange("install s2").output
 
-    assert "If it is a shard, `exchange install` cannot" in exchange("install s2").output
+    Path("s2/pki").symlink_to("../prod/pki")
+    ssh = mock.Mock(return_value=f"version {__version__}\nrelease /opt/release\n")
+    monkeypatch.setattr(RemoteHost, "_ssh", ssh)
+    monkeypatch.setattr(VenueWatch, "_await", mock.Mock())
+    result = exchange("install s2")
+    assert result.exit_code == 0, result.output
+    assert "e.test: starting s2-n2" in result.output
+    assert Path("s2/monitoring/prometheus.yml").read_text().count("job_name") == 1
+
+
+def test_their_tables_start_the_services_that_a_second_shard_needs():
+    usual, _ = choose_services([])
+    chosen, _ = choose_services([], tables=["mirror", "shards"])
+
+    assert chosen.keys() - usual.keys() == {"mirror", "shards"}
