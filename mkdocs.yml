@@ -162,6 +162,7 @@ nav:
       - internals/fix-native-path.md
       - internals/storage.md
       - internals/formats.md
+      - internals/writing-a-service.md
       - internals/web-extending.md
       - internals/building.md
       - internals/testing.md

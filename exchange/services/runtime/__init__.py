@@ -1,4 +1,4 @@
-"""The runtime that all services share. docs/reference/services.md shows how to write one."""
+"""The runtime that all services share. See docs/internals/writing-a-service.md."""
 
 from __future__ import annotations
 

@@ -280,7 +280,7 @@ class ShardTransferServicer:
         async with self._guard.controlling:
             await self._core.query(lambda _: None)  # lets the copy of the records catch up
             if self._directory.rules_version >= RULES_11:
-                await self._record_former_terms(command)
+                await _record_former_terms(self._core, command)
                 command = with_missed_halts(self._directory, command, request.known_halts)
                 if request.check_credit and self._directory.rules_version >= RULES_12:
                     command = replace(command, cancels=command.cancels | CHECKS_CREDIT)
@@ -293,19 +293,6 @@ class ShardTransferServicer:
         imported = read_outcome(outcome, self._directory)
         header = response_header(self._core, outcome.batch.head.log_index)
         return pb.ImportSymbolResponse(header=header, poss_dup=imported.poss_dup)
-
-    async def _record_former_terms(self, command: ImportSymbol) -> None:
-        """Keep the terms of this shard's earlier events, if the symbol returns with others.
-
-        The record precedes the import, whose own events have the new terms. It is true even if the
-        import is refused.
-        """
-        if (head := parcel_head(self._directory, command)) is None:
-            return
-        old = self._directory.instrument_by_symbol(head.instrument.symbol)
-        if old and old.status == InstrumentStatus.MOVED and reads_differently(old, head.instrument):
-            record = former_terms_record(old, self._core.last_seq, command.operator)
-            raise_if_refused(await self._core.submit(encode_command(record), 1))
 
     def _step(
         self, step: pb.MoveStep, state: str, call: Call
@@ -393,3 +380,17 @@ def _move(symbol: str, move: SymbolMove) -> pb.SymbolMove:
         state=move.state,
         problem=move.problem,
     )
+
+
+async def _record_former_terms(core: Core, command: ImportSymbol) -> None:
+    """Keep the terms of this shard's earlier events, if the symbol returns with others.
+
+    The record precedes the import, whose own events have the new terms. It is true even if the
+    import is refused.
+    """
+    if (head := parcel_head(core.directory, command)) is None:
+        return
+    old = core.directory.instrument_by_symbol(head.instrument.symbol)
+    if old and old.status == InstrumentStatus.MOVED and reads_differently(old, head.instrument):
+        record = former_terms_record(old, core.last_seq, command.operator)
+        raise_if_refused(await core.submit(encode_command(record), 1))

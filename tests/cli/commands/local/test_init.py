@@ -10,6 +10,7 @@ import shutil
 import ssl
 import subprocess
 import sys
+import textwrap
 import tomllib
 from contextlib import ExitStack
 from pathlib import Path
@@ -33,6 +34,7 @@ from storage.marker import MARKER_FILE
 from tests.cli.conftest import run
 from tests.replication.link_desk import Node, settings_of
 from tests.tidy_source import ROOT
+from tests.waiting import until
 
 HOSTS = "a.example.com,b.example.com,c.example.com"
 MORE_HOSTS = "d.example.com,e.example.com,f.example.com"
@@ -349,6 +351,17 @@ def follow(lines, processes):
             assert result.exit_code == 0, (line, result.stderr)
 
 
+def shard_steps():
+    """The handbook's steps that add a shard, on loopback addresses and free ports."""
+    text = (ROOT / "docs/handbook/shards.md").read_text().partition("## Adding a shard")[2]
+    port = free_port_pair()
+    text = text.replace("--shard-of", f"--port {port} --accept-host-loss --shard-of")
+    text = re.sub(r"0\.0\.0\.0:\d+", "127.0.0.4:0", text.replace("7001", str(port)))
+    for number, host in enumerate(MORE_HOSTS.split(","), 4):
+        text = text.replace(host, f"127.0.0.{number}")
+    return map(textwrap.dedent, re.findall(r"(?s)```sh\n(.*?) *```", text)[:4])
+
+
 def trade(symbol):
     for name, side in (("m0", "buy"), ("m19", "sell")):
         identity = ("--cert", f"prod/pki/{name}.pem", "--key", f"prod/pki/{name}.key")
@@ -392,13 +405,12 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
             'ca_file = "prod/pki/ca.pem"\ncertificate_file = "prod/pki/services.pem"\n'
             'key_file = "prod/pki/services.key"\n'
         )
-        port, lines = free_port_pair(), commands_of("reference/shards.md", "## Joining clusters")
-        lines = lines.replace("--shard-of", f"--port {port} --accept-host-loss --shard-of").replace(
-            "7001", str(port)
-        )
-        for number, host in enumerate(MORE_HOSTS.split(","), 4):
-            lines = lines.replace(host, f"127.0.0.{number}")
-        follow(lines + "exctl shard move S499 --to s2", processes)
+        nodes, joining, own_services, unit = shard_steps()
+        follow(nodes.splitlines()[0], processes)
+        for name in "n1", "n2", "n3":
+            follow(f"exchange serve --config s2/s2-{name}/node.toml", processes)
+        follow("exchange service run mirror shards --config services.toml", processes)
+        follow(f"{joining.splitlines()[-1]}\nexctl shard move S499 --to s2", processes)
         for name in "m0", "m19":
             follow(f"exctl shard transfer {name} {name} USD 100 --to s2", processes)
         trade("S499")
@@ -407,3 +419,24 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
         follow("exctl approval require all", processes)
         doctor = run("doctor")
         assert doctor.exit_code == 0, doctor.output
+
+        issue, files = own_services.split("\n", 1)
+        follow(issue, processes)
+        subprocess.run(["/bin/sh", "-ec", files], check=True)
+        (names,) = re.findall(r"s/service run/& ([a-z ]+)/", unit)
+        command = f"-m cli.exchange service run {names} --config s2-services/services.toml"
+        services = subprocess.Popen([sys.executable, *command.split()], env=child_environment())
+        processes.enter_context(services)
+        processes.callback(services.terminate)
+        wanted = len(names.split())
+        until(
+            lambda: run("--shard", "s2", "service", "list").stdout.count("running") == wanted,
+            seconds=120,
+        )
+        backup = run("venue", "backup", "backup", "--encryption-key", "prod/master.key")
+        assert backup.exit_code == 0, backup.output
+        assert "s2/audit" in backup.stdout
+        restore = "venue restore backup --shard s2 --services restored/services.toml"
+        shutil.copytree("s2-services", "restored", ignore=shutil.ignore_patterns("data"))
+        follow(f"exctl {restore} --encryption-key prod/master.key", processes)
+        assert Path("restored/data/audit").is_dir()
