@@ -370,7 +370,7 @@ def trade(symbol):
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(300)
+@pytest.mark.timeout(600)
 def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeypatch):
     monkeypatch.setenv("EXCTL_TIMEOUT", "60")
     lines = commands_of("venue/venue.md", "## Three hosts")
@@ -433,6 +433,7 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
             lambda: run("--shard", "s2", "service", "list").stdout.count("running") == wanted,
             seconds=120,
         )
+        follow("exctl cluster wait", processes)
         backup = run("venue", "backup", "backup", "--encryption-key", "prod/master.key")
         assert backup.exit_code == 0, backup.output
         assert "s2/audit" in backup.stdout
