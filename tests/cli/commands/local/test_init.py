@@ -410,6 +410,7 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
         for name in "n1", "n2", "n3":
             follow(f"exchange serve --config s2/s2-{name}/node.toml", processes)
         follow("exchange service run mirror shards --config services.toml", processes)
+        follow("exctl --context s2 cluster wait\nexctl --context s2 cluster upgrade", processes)
         follow(f"{joining.splitlines()[-1]}\nexctl shard move S499 --to s2", processes)
         for name in "m0", "m19":
             follow(f"exctl shard transfer {name} {name} USD 100 --to s2", processes)
