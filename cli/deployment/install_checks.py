@@ -12,7 +12,7 @@ from cli.deployment.host_plan import CURRENT_RELEASE, HostSurvey, PartPlan
 from cli.deployment.service_files import FOLDER as SERVICES
 from exchange.files.postgres import is_postgres
 
-LOST_HOSTS = '"Losing more than one host" in docs/reference/deployment.md'
+LOST_HOSTS = "docs/handbook/site-died.md"
 
 
 def changed_hosts(installed: Deployment, wanted: Deployment, *, has_database: bool) -> list[str]:

@@ -92,6 +92,9 @@ class Rollout:
         self._check_release()
         _refuse(self._state().refusals())
 
+    def close(self) -> None:
+        self._watch.close()
+
     def show_changes(self) -> None:
         """Report what `run` would do."""
         venue_parts.check_services_keys(self._venue)

@@ -48,9 +48,14 @@ class VenueWatch:
         self._database_hosts = database_hosts
         self._patience_s = patience_s
         self._report = report
+        # One loop for all calls: gRPC prints a traceback if a call outlives its loop.
+        self._runner = asyncio.Runner()
+
+    def close(self) -> None:
+        self._runner.close()
 
     def await_primary(self) -> None:
-        self._await(lambda: asyncio.run(self._primary_lacks()))
+        self._await(lambda: self._runner.run(self._primary_lacks()))
 
     def await_database(self, *, needs_all: bool) -> None:
         """Until it takes commits, and with `needs_all` until it can also lose any server."""
@@ -59,14 +64,14 @@ class VenueWatch:
 
     def await_all_copies(self, service_copies: int, *, restarting: str = "") -> None:
         """Until any one host may be restarted, or the machine of this name, which may need it."""
-        self._await(lambda: asyncio.run(self._nodes_lack()))
+        self._await(lambda: self._runner.run(self._nodes_lack()))
         self.await_database(needs_all=True)
         if service_copies:
-            self._await(lambda: asyncio.run(self._services_lack(service_copies, restarting)))
+            self._await(lambda: self._runner.run(self._services_lack(service_copies, restarting)))
 
     def hand_over_from(self, names: Sequence[str]) -> None:
         """Transfer the lead, if one of these nodes has it."""
-        self._await(lambda: asyncio.run(self._hand_over(names)))
+        self._await(lambda: self._runner.run(self._hand_over(names)))
 
     def _await(self, lacking: Callable[[], list[str]]) -> None:
         began = time.monotonic()

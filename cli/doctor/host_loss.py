@@ -69,7 +69,7 @@ def _fix(damage: Damage, down_hosts: set[str]) -> str:
     if down_hosts:
         bring_back = (
             f"first bring back what is down on {some_of(down_hosts)}, or rebuild a destroyed host "
-            "with `exchange install`: see 'A lost host' in docs/reference/deployment.md"
+            "with `exchange install`: see docs/handbook/host-died.md"
         )
         fixes = [bring_back if fix in {_SPREAD, _SECOND_HOST, _STANDBYS} else fix for fix in fixes]
     return "; ".join(dict.fromkeys(fixes))

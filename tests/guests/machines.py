@@ -18,7 +18,8 @@ from tests.guests.image import EMPTY_ROOT, MIRROR, TOOLS
 from tests.waiting import until
 
 DOMAIN = "venue.test"
-GUESTS, WEB_GUESTS = "abc", "bc"
+GUESTS, WEB_GUESTS, DR_GUEST = "abc", "bc", "d"
+DATA_VOLUME = "var/lib/lockstep"
 PUBLIC_NAME, MAIL_NAME, ACME_NAME = (f"{name}.{DOMAIN}" for name in ("exchange", "mail", "acme"))
 CUSTODIAN_NAME = f"custodian.{DOMAIN}"
 
@@ -42,17 +43,20 @@ def _own_control_groups():
 
 
 class Guests(Site):
-    """The hosts a, b and c. `shell` runs on the desk, or as root on one of them."""
+    """The hosts a, b, c and perhaps d. `shell` runs on the desk, or as root on one of them.
 
-    def __init__(self, net):
+    With a `volume_size`, each has its data on a file system of that size, which a test may fill.
+    """
+
+    def __init__(self, net, names, volume_size):
         super().__init__(net)
-        self._containers = {}
+        self._containers, self._volume_size = {}, volume_size
         self.outside_pki = self.folder / "outside-pki"
         pki.init(self.outside_pki, [], operators=[])
         pki.ensure_service(self.outside_pki, "desk", [MAIL_NAME, ACME_NAME, CUSTODIAN_NAME])
         addresses = net.network.addresses
         lines = ["127.0.0.1 localhost"]
-        lines += [f"{addresses[name]} {name}.{DOMAIN}" for name in GUESTS]
+        lines += [f"{addresses[name]} {name}.{DOMAIN}" for name in names]
         lines += [f"{addresses[name]} {PUBLIC_NAME}" for name in WEB_GUESTS]
         lines.append(f"{addresses['desk']} {MAIL_NAME} {ACME_NAME} {CUSTODIAN_NAME}")
         (self.folder / "hosts").write_text("\n".join(lines) + "\n")
@@ -88,7 +92,17 @@ class Guests(Site):
         for path, text in files.items():
             (disk / path).parent.mkdir(parents=True, exist_ok=True)
             (disk / path).write_text(text)
+        if self._volume_size:
+            (disk / DATA_VOLUME).mkdir()
+            options = f"size={self._volume_size},mode=755"
+            subprocess.check_call(
+                ["mount", "-t", "tmpfs", "-o", options, "data", disk / DATA_VOLUME]
+            )
         self.boot(name)
+
+    def resize_volume(self, name, size):
+        volume = self.folder / name / DATA_VOLUME
+        subprocess.check_call(["mount", "-o", f"remount,size={size}", volume])
 
     def boot(self, name):
         groups = self._control_groups(name)
@@ -130,7 +144,10 @@ class Guests(Site):
 
     def destroy(self, name):
         """Lose a guest with its disk."""
-        self.power_off(name)
+        if name in self._containers:
+            self.power_off(name)
+        if self._volume_size:
+            subprocess.check_call(["umount", "--lazy", self.folder / name / DATA_VOLUME])
         (releases := self.folder / "releases").mkdir(exist_ok=True)
         for release in (self.folder / name).glob("opt/lockstep-*"):
             if not (releases / release.name).exists():
@@ -138,10 +155,12 @@ class Guests(Site):
         shutil.rmtree(self.folder / name)
 
     def destroy_all(self):
-        for name in list(self._containers):
+        for name in self._containers:
             journal = self.shell("journalctl --no-pager", name, check=False).stdout
             (self.folder / f"{name}.journal").write_text(journal)
-            self.destroy(name)
+        for name in GUESTS + DR_GUEST:
+            if (self.folder / name).exists():
+                self.destroy(name)
         shutil.rmtree(self.folder / "releases", ignore_errors=True)
 
     def _control_groups(self, name):
@@ -155,14 +174,14 @@ def _first_process(container):
 
 
 @contextmanager
-def guests(folder):
-    """Three empty guests. Their journals stay in `folder`."""
-    with desk_and_hosts(folder, GUESTS) as net, ExitStack() as stack:
+def guests(folder, names=GUESTS, volume_size=None):
+    """Empty guests. Their journals stay in `folder`."""
+    with desk_and_hosts(folder, names) as net, ExitStack() as stack:
         stack.callback(os.umask, os.umask(0o022))
         stack.callback(os.environ.__setitem__, "PATH", os.environ["PATH"])
         os.environ["PATH"] = f"{folder}/bin:{Path(sys.executable).parent}:{os.environ['PATH']}"
-        site = Guests(net)
+        site = Guests(net, names, volume_size)
         stack.callback(site.destroy_all)
-        for name in GUESTS:
+        for name in names:
             site.create(name)
         yield site

@@ -5,7 +5,7 @@ from __future__ import annotations
 import fcntl
 import os
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import click
@@ -77,8 +77,7 @@ def install_command(
         starts_empty_services=empty_services,
         ignores_edits=ignore_edits,
     )
-    with _locked(directory):
-        rollout = Rollout(directory, options, click.echo)
+    with _locked(directory), closing(Rollout(directory, options, click.echo)) as rollout:
         if dry_run:
             rollout.show_changes()
             return

@@ -189,6 +189,8 @@ def restore(
     warn(REVOKE)
     if venue:
         warn(f"once every shard is there, start them with: exchange up --data {venue}")
+    elif cluster_id:
+        warn(f'set cluster_id = "{cluster_id}" in the node.toml of each node, and start them all')
     else:
         warn(f"start it with: exchange up {'' if cluster else '--single '}--data {data}")
 

@@ -52,12 +52,14 @@ def show_services(app: App, found: list[ServiceStatus], *, wide: bool) -> None:
     from exchange.alarms.raised import alarms_of_service
 
     app.output.rows("services", found, WIDE if wide else COLUMNS)
+    messages: list[tuple[str, ...]] = []
     for row in found:
-        for alarm in alarms_of_service(row, found):
-            for line in alarm_lines(f"service {row.name}", alarm):
-                app.output.note(line)
-        for notice in row.notices:
-            app.output.note(f"notice from service {row.name}: {notice}")
+        subject = f"service {row.name}"
+        messages += [tuple(alarm_lines(subject, alarm)) for alarm in alarms_of_service(row, found)]
+        messages += [(f"notice from {subject}: {notice}",) for notice in row.notices]
+    for message in dict.fromkeys(messages):  # the copies of a service often say the same
+        for line in message:
+            app.output.note(line)
 
 
 @service.command("list", cls=Verb)
