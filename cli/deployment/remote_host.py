@@ -23,7 +23,7 @@ SSH_OPTIONS = "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=15"
 SSH_FAILED = 255
 IGNORE_INTERRUPTS = "trap", "", "HUP", "INT", "PIPE"
 LINES_SHOWN = 25
-START_S = 1800
+START_S, EARLY_FAILURE_S = 1800, 30
 """A node may replay much of its log, and the services may migrate their stores."""
 
 
@@ -56,6 +56,11 @@ def _placing_steps(plans: Sequence[PartPlan], *, tries_databases: bool = False) 
     if releases:
         steps.append(["select_release", releases[0].release])
     return steps
+
+
+def _waiting_step(function: str, plan: PartPlan, seconds: int) -> list[str]:
+    """A member of etcd restarts until the others admit it."""
+    return [function, plan.part.unit, str(seconds), "3" if plan.part.config else "20"]
 
 
 def _starting_steps(plans: Iterable[PartPlan]) -> list[list[str]]:
@@ -124,11 +129,11 @@ class RemoteHost:
         self._run([IGNORE_INTERRUPTS, *placing, *_starting_steps(plans)])
 
     def await_started(self, plans: Iterable[PartPlan]) -> None:
-        """A member of etcd restarts until the others admit it."""
-        self._run(
-            ["await_unit", plan.part.unit, str(START_S), "3" if plan.part.config else "20"]
-            for plan in plans
-        )
+        self._run(_waiting_step("await_unit", plan, START_S) for plan in plans)
+
+    def watch_start(self, plans: Iterable[PartPlan]) -> None:
+        """Fail if a unit fails at once. One that waits for other hosts may go on waiting."""
+        self._run(_waiting_step("watch_unit", plan, EARLY_FAILURE_S) for plan in plans)
 
     def back_up(self) -> None:
         self._run([["run_backup", BACKUP_UNIT]])

@@ -256,6 +256,8 @@ class Rollout:
         self._survey()
 
     def _restart_outdated(self) -> None:
+        """A forced restart may need the next host's too, as when all certificates have expired."""
+        unconfirmed = {}
         for host in self._hosts:
             plans = [plan for plan in self._plans(host) if plan.is_outdated]
             if not plans:
@@ -271,6 +273,12 @@ class Rollout:
                 self._watch.hand_over_from([plan.part.name for plan in plans])
             self._report(f"{host.name}: restarting {_names(plans)}")
             host.restart(plans, tries_databases=not self._options.is_forced)
+            if self._options.is_forced:
+                host.watch_start(plans)
+                unconfirmed[host] = plans
+            else:
+                host.await_started(plans)
+        for host, plans in unconfirmed.items():
             host.await_started(plans)
 
     def _await_service(self) -> None:

@@ -40,7 +40,7 @@ groups:
         annotations:
           summary: "A node or service process does not answer"
           first_action: |-
-            Under systemd, read its journal on its host, then `systemctl restart` that unit: `journalctl -u lockstep-node@NAME` for a node, `-u lockstep-services` for services, `-u lockstep-postgresql` for Patroni (port 8008). Otherwise read its log, and run `exchange up`. Rebuild a destroyed host with `exchange install`: see 'A lost host' in docs/reference/deployment.md.
+            Under systemd, read its journal on its host, then `systemctl restart` that unit: `journalctl -u lockstep-node@NAME` for a node, `-u lockstep-services` for services, `-u lockstep-postgresql` for Patroni (port 8008). Otherwise read its log, and run `exchange up`. Rebuild a destroyed host with `exchange install`: see docs/handbook/host-died.md.
           runbook: docs/reference/monitoring.md#lockstepprocessdown
       - alert: LockstepTargetMissing
         expr: |-

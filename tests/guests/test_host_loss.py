@@ -12,9 +12,10 @@ import pytest
 
 from tests.conformance.runbook_site import poll
 from tests.guests.acme import start_acme_server
+from tests.guests.handbook import commands
 from tests.guests.load import KINDS
 from tests.guests.machines import DOMAIN, GUESTS, PUBLIC_NAME, WEB_GUESTS, guests
-from tests.guests.venue import GuestVenue, manual
+from tests.guests.venue import GuestVenue, first_commands
 
 pytestmark = [pytest.mark.guests, pytest.mark.timeout(2400)]
 NODES = {"a": "n1", "b": "n2", "c": "n3"}
@@ -61,7 +62,7 @@ def report(venue, event, since):
 
 
 def test_nine_commands_give_a_monitored_venue_with_https_and_a_clean_doctor(venue):
-    assert len(manual("## systemd")[0].splitlines()) <= 9
+    assert len(["make wheel", *first_commands(), "exctl doctor", "prometheus"]) <= 9
     assert "serious: 0, warnings: 0" in venue.output
     assert venue.output.count(f"https://{PUBLIC_NAME}/#invitation=") == 2
     await_whole(venue)
@@ -134,7 +135,7 @@ def test_a_host_is_destroyed_and_rebuilt(busy, host):
     poll(lambda: any(f"{host}.{DOMAIN}" in x.get("instance", "") for x in busy.prometheus(ALERTS)))
     assert any(f"{host}.{DOMAIN}" in finding["problem"] for finding in serious(busy))
     busy.site.create(host, with_releases=host != "a")
-    install, _ = manual("### A lost host")[0].splitlines()
+    install = commands("host-died", "Steps", [5])
     assert "restarting" not in busy.site.shell(install).stdout
     await_whole(busy)
     poll(lambda: not warnings(busy), lambda: warnings(busy))
@@ -146,7 +147,7 @@ def test_an_upgrade_goes_host_by_host(busy):
         wheel.comment = b"another build"
     ask = "readlink /opt/lockstep"
     before, began = busy.site.shell(ask, "a").stdout, time.time()
-    output = busy.site.shell(manual("### Changes and upgrades")[1]).stdout
+    output = busy.site.shell(commands("upgrade", "Steps", [4, 5])).stdout
     busy.await_everything(time.time())
     report(busy, "upgraded", began)
 
@@ -166,24 +167,17 @@ def test_nothing_that_was_acknowledged_is_lost_or_doubled(busy):
 
 def test_after_the_loss_of_all_hosts_only_a_restore_is_accepted(busy):
     site = busy.site
-    take, *copy_and_verify = manual("## Backups")[0].splitlines()
-    site.shell(take)
-    newest = site.shell("ls /var/lib/lockstep/backups", "b").stdout.split()[-1]
-    site.shell("\n".join(copy_and_verify).replace("TIME", newest))
+    site.shell(commands("daily-checks", "If the backup is old"))
+    site.shell(commands("daily-checks", "Steps", [5]))
     customers = site.exctl("kyc list --status approved")["reviews"]
     for host in GUESTS:
         site.destroy(host)
     for host in GUESTS:
         site.create(host, with_releases=True)
-    refused = site.shell(manual("### A lost host")[0], check=False)
+    refused = site.shell(commands("host-died", "Steps", [5]), check=False)
     assert "an empty venue would take its place" in refused.stderr
 
-    prepare, restore = manual("### Losing more than one host")
-    site.shell(prepare)
-    unpack = "mkdir /srv/backup; tar -C /srv/backup -x; chown -R lockstep /srv/backup"
-    for host in GUESTS:
-        site.shell(f"tar -C {newest} -c . | ssh {host} '{unpack}'")
-    site.shell(restore.replace("BACKUP", "/srv/backup"))
+    site.shell(commands("restore", "Steps"))
     site.shell("exctl resume --market --direct --reason restored --yes")
 
     assert customers

@@ -10,8 +10,9 @@ from shlex import join
 import pytest
 
 from tests.conformance.runbook_site import poll
+from tests.guests.handbook import commands
 from tests.guests.machines import DOMAIN, GUESTS, guests
-from tests.guests.venue import GuestVenue, manual
+from tests.guests.venue import GuestVenue
 from tests.released_build import ROOT, released_python, released_tree
 from tests.tidy_source import PACKAGES
 
@@ -48,12 +49,12 @@ def test_a_customer_of_an_old_venue_outlives_the_host_that_had_the_stores(wheel,
         )
 
         GuestVenue(site).use_wheel(wheel)
-        assert "NOT REPLACED" not in site.shell(manual("### Changes and upgrades")[1]).stdout
+        assert "NOT REPLACED" not in site.shell(commands("upgrade", "Steps", [4, 5])).stdout
         page = (ROOT / "docs/reference/deployment.md").read_text().replace("example.com", DOMAIN)
         settings = re.search(r"(?s)```toml\n(services = .*?)```", page)[1]
         (tmp_path / "prod/deployment.toml").write_text(settings)
         assert "--move-stores" in site.shell("exchange install prod", check=False).stderr
-        assert "NOT REPLACED" not in site.shell(manual("### One host for the services")[1]).stdout
+        assert "NOT REPLACED" not in site.shell("exchange install prod --move-stores").stdout
 
         def losses():
             return [x for x in site.findings() if x["check"] in {"host-loss", "health"}]

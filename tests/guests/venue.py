@@ -8,29 +8,24 @@ import secrets
 import shutil
 import sys
 import time
-from textwrap import dedent
 
 from tests.conformance.runbook_site import poll
 from tests.guests.acme import DIRECTORY, ROOT_FILE
+from tests.guests.handbook import SECOND_PERSON, block, commands
 from tests.guests.load import KINDS
-from tests.guests.machines import CUSTODIAN_NAME, DOMAIN, GUESTS, PUBLIC_NAME
-from tests.guests.outside import CUSTODIAN_PORT, SECRET_FILE
+from tests.guests.machines import DOMAIN, GUESTS, PUBLIC_NAME
+from tests.guests.outside import SECRET_FILE
 from tests.released_build import ROOT
 
 ENDPOINTS = ",".join(f"{name}.{DOMAIN}:7001" for name in GUESTS)
-CUSTODIAN = f"""
-[[funding.custodians]]
-name = "vault"
-url = "https://{CUSTODIAN_NAME}:{CUSTODIAN_PORT}/"
-secret_file = "vault.secret"
-"""
 
 
-def manual(heading):
-    """The shell blocks under a heading of the deployment page, with the guests' names."""
-    page = (ROOT / "docs/reference/deployment.md").read_text().replace("example.com", DOMAIN)
-    text = re.split(r"\n\n##+ ", page.split(f"\n{heading}\n")[1])[0]
-    return [dedent(block) for block in re.findall(r"(?s)```sh\n(.*?) *```", text)]
+def first_commands():
+    """The handbook's, from `exchange init` to an open market."""
+    return [
+        *commands("install", "Steps").splitlines(),
+        *commands("go-public", "Steps", [2, 4, 5]).splitlines(),
+    ]
 
 
 class GuestVenue:
@@ -45,10 +40,10 @@ class GuestVenue:
 
     def install(self):
         """Run the manual's commands after `make wheel`. Returns the output."""
-        _, init, *steps, doctor, prometheus = manual("## systemd")[0].splitlines()
+        init, *steps = first_commands()
         output = self.site.shell("\n".join([f"{init} --acme-server {DIRECTORY}", *steps])).stdout
-        self.site.start("prometheus", "desk", *prometheus.split())
-        return output + self.site.shell(doctor, check=False).stdout
+        self.site.start("prometheus", "desk", *block("install", "sh").split())
+        return output + self.site.shell("exctl doctor", check=False).stdout
 
     def get(self, host, path):
         """Through the Caddy of one host, with only the ACME server's root trusted."""
@@ -62,9 +57,8 @@ class GuestVenue:
         return [row["metric"] for row in answer.get("data", {}).get("result", ())]
 
     def database_primary(self):
-        members = json.loads(
-            self.site.shell(f"{manual('### The database')[0].strip()} -f json", "a").stdout
-        )
+        command = commands("alerts", "The database is down").splitlines()[-1]
+        members = json.loads(self.site.shell(f"{command} -f json").stdout)
         return next(row["Host"][0] for row in members if row["Role"] == "Leader")
 
     def approved(self, words):
@@ -73,16 +67,15 @@ class GuestVenue:
         if first.returncode:
             name = re.search(r"APPROVAL_REQUIRED.*?\b([0-9a-f]{16,})\b", first.stderr)
             assert name, first.stderr
-            second = "--cert prod/pki/second.pem --key prod/pki/second.key"
-            self.site.shell(f"exctl {second} approval approve {name[1]}")
+            self.site.shell(f"exctl {SECOND_PERSON} approval approve {name[1]}")
         return first.stdout
 
     def open_for_business(self):
         """Add a custodian, and two members with money and API keys."""
         (self.folder / SECRET_FILE).write_text(secrets.token_hex(16))
         with (self.folder / "prod/services/services.toml").open("a") as settings:
-            settings.write(CUSTODIAN)
-        self.site.shell(manual("### Changes and upgrades")[0])
+            settings.write("\n" + block("deposits", "toml"))
+        self.site.shell(commands("upgrade", "Changing a setting"))
         self.site.shell("exctl pki issue prod/pki operator second")
         self.approved("approval require none")
         (self.folder / "members.csv").write_text(

@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from textwrap import dedent
 from typing import NamedTuple
 
-BLOCK = re.compile(r"^```console\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+BLOCK = re.compile(r"^ *```console\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 
 
 class Shown(NamedTuple):
@@ -26,7 +27,7 @@ def shown(page: str) -> Iterator[Shown]:
     """The commands of a page, in order."""
     found: list[Shown] = []
     for block in BLOCK.findall(page):
-        for part in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
+        for part in re.split(r"^\$ ", dedent(block), flags=re.MULTILINE)[1:]:
             command, _, output = part.partition("\n")
             if command == "echo $?":
                 found[-1] = found[-1]._replace(status=int(output))

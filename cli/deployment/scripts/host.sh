@@ -185,19 +185,24 @@ show_failure() {
   fail "$1 failed; see: journalctl --unit $1"
 }
 
-# Ends as soon as the unit is active, has failed, or has restarted that often.
-await_unit() { # UNIT SECONDS RESTARTS
+# Ends as soon as the unit is active, has failed, or has restarted that often. After SECONDS, a unit
+# that is still starting is no failure.
+watch_unit() { # UNIT SECONDS RESTARTS
   flock -u 9 # it changes nothing, and may outlast an installer that was interrupted
   deadline=$(($(date +%s) + $2))
   while [ "$(date +%s)" -lt $deadline ]; do
     case $(systemctl is-active "$1") in
     active) return ;;
-    failed) break ;;
+    failed) show_failure "$1" ;;
     esac
-    [ "$(property "$1" NRestarts)" -lt "$3" ] || break
+    [ "$(property "$1" NRestarts)" -lt "$3" ] || show_failure "$1"
     sleep 0.5
   done
-  show_failure "$1"
+}
+
+await_unit() { # UNIT SECONDS RESTARTS
+  watch_unit "$@"
+  systemctl -q is-active "$1" || show_failure "$1"
 }
 
 start_part() { # NAME FINGERPRINT UNIT TIMER...

@@ -1,5 +1,7 @@
 """Log lines carry their priority when stderr is systemd's journal (sd-daemon(3))."""
 
+from __future__ import annotations
+
 import os
 import subprocess
 import sys
