@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 import secrets
+import time
 from textwrap import dedent
 
-from tests.conformance.runbook_site import poll
 from tests.guests.acme import DIRECTORY, ROOT_FILE
 from tests.guests.machines import DOMAIN
 from tests.manual.transcripts import agrees, shown
@@ -17,6 +17,7 @@ LOOKS = re.compile(
     r"exctl (status|doctor|dr status|funding stops|ledger balance-sheet)|curl|promtool|.* list$"
 )
 """These change nothing, and are repeated until the venue has reached the state that is shown."""
+SETTLING_S = 120
 PRINTED_VALUES = {"ID": r"(?m)^id +(D\w+)$", "GAP": r"\((\S+Z/\S+Z)\)"}
 """The placeholders that a reader copies from an earlier command's output."""
 
@@ -43,12 +44,17 @@ def block(name, language, heading=None):
 
 
 class Reader:
-    """An operator with one terminal, and a second person who approves at once."""
+    """An operator with one terminal, and a second person who approves at once.
+
+    Other output than the page's goes into `differences`, and the reader finishes the task, so that
+    the next one finds a repaired venue.
+    """
 
     def __init__(self, site, hosts):
         self._site = site
         self._hosts = [f"{name}.{DOMAIN}" for name in hosts]
         self._values = {}
+        self.differences = []
         self.new_terminal()
 
     def new_terminal(self):
@@ -75,20 +81,13 @@ class Reader:
 
     def _take(self, step):
         command = self._filled_in(step.command)
-        outputs = []
-
-        def is_as_shown():
-            outputs.append(self.run(command))
-            return agrees(step.output, outputs[-1])
-
-        def difference():
-            return f"$ {command}\n{outputs[-1]}\nThe handbook shows:\n{step.output}"
-
-        if LOOKS.match(command):
-            poll(is_as_shown, difference)
-        else:
-            assert is_as_shown(), difference()
-        return outputs[-1]
+        deadline = time.monotonic() + (SETTLING_S if LOOKS.match(command) else 0)
+        while not agrees(step.output, output := self.run(command)):
+            if time.monotonic() > deadline:
+                self.differences.append(f"$ {command}\n{output}The page shows:\n{step.output}")
+                break
+            time.sleep(2)
+        return output
 
     def _filled_in(self, command):
         for name, value in {**self._values, "HASH": secrets.token_hex(32)}.items():

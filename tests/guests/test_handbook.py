@@ -34,8 +34,15 @@ def site(wheel, tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def reader(site):
+def operator(site):
     return Reader(site, HOSTS)
+
+
+@pytest.fixture
+def reader(operator):
+    operator.differences.clear()
+    yield operator
+    assert not operator.differences, "\n".join(operator.differences)
 
 
 def export_addresses(site, name):
