@@ -159,7 +159,7 @@ def init_command(
     from cli.deployment.log_limits import edition_of, retention_tables
     from cli.deployment.object_store import ObjectStore
     from cli.framework.contexts import refuse_taken
-    from cli.local.host_files import MASTER_KEY, place_nodes, write_cluster
+    from cli.local.host_files import place_nodes, write_cluster
 
     _check_options(click.get_current_context().params)
     release = HelmRelease.parse(kubernetes) if kubernetes else None
@@ -200,12 +200,20 @@ def init_command(
         retention={} if release else retention_tables(nodes, venue_edition, s3),
         complete=complete,
         on_single_copy=chosen.on_single_copy,
-        encrypts=is_production and (not venue or (venue / MASTER_KEY).exists()),
+        encrypts=_is_shard_encrypted(venue, is_production) if venue else is_production,
     )
     is_first = _add_context(context, nodes, (venue or root).resolve() / "pki")
     _show_next_steps(directory, nodes, release, is_shard=bool(venue))
     _show_s3_steps(directory, release, s3)
     _show_context(context, nodes, root.name if venue else "", is_first=is_first)
+
+
+def _is_shard_encrypted(venue: Path, is_production: bool) -> bool:
+    """If the nodes' folders were moved away, the edition is unknown and the key alone decides."""
+    from cli.local.host_files import MASTER_KEY
+
+    has_nodes = any(venue.glob("*/node.toml"))
+    return (venue / MASTER_KEY).exists() and (is_production or not has_nodes)
 
 
 def _is_production(edition: str | None) -> bool:
