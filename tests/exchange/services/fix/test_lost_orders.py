@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from contextlib import contextmanager
 
 import pytest
@@ -15,6 +16,7 @@ from exchange.native.loop import LOOP
 from exchange.native.topics import FIX as NATIVE
 from exchange.protocols.fix.codec import SOH
 from exchange.services.fix import lost_orders, restores, store
+from exchange.services.fix.application.execution_reports.tracker import ExecutionTracker
 from exchange.services.fix.buffered_store import BufferedStore
 from tests.exchange.services.fix.power_switch import PowerSwitch, fix_log, restart, settings
 from tests.exchange.services.fix.rig import Trader
@@ -265,7 +267,9 @@ async def test_a_duplicate_gets_one_answer(tmp_path, power, monkeypatch, copy, l
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("logon", ["resend", "reset", "reset and enter again"])
+@pytest.mark.parametrize(
+    "logon", ["resend", "reset", "reset and enter again", "enter again during the look-up"]
+)
 async def test_one_for_a_moved_symbol_gets_one_answer(tmp_path, power, monkeypatch, logon):
     async with sharded(tmp_path, "fix", config=settings()) as v:
         fix = await trader(v)
@@ -286,6 +290,23 @@ async def test_one_for_a_moved_symbol_gets_one_answer(tmp_path, power, monkeypat
                 await restart(v, power, fix)
                 await fix.logon(reset=True)
                 await fix.ask(ORDER + "b", "150=0|11=b")
+        elif logon == "enter again during the look-up":
+            look_up = ExecutionTracker._order_with_id_of  # noqa: SLF001
+            has_looked, may_return = asyncio.Event(), asyncio.Event()
+
+            async def return_late(*arguments):
+                order = await look_up(*arguments)
+                has_looked.set()
+                await may_return.wait()
+                return order
+
+            monkeypatch.setattr(ExecutionTracker, "_order_with_id_of", return_late)
+            await restart(v, power, fix)
+            await fix.logon(reset=True)
+            await has_looked.wait()
+            await fix.ask(ORDER + "b", "150=0|11=b")
+            await fix.ask("35=F|11=y|41=b", "150=4")
+            may_return.set()
         else:
             await restart(v, power, fix)
             await fix.logon(reset=logon == "reset")

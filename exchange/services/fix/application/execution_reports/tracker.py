@@ -466,7 +466,11 @@ class ExecutionTracker:
         """Reject a lost order that has changed nothing, and that can no longer be asked for."""
         peer, notes = self.peer, self.peer.journal.unentered_orders
         request = self._lost_request(unentered.request)
-        order = await self._order_with_id_of(request)
+        while True:  # The look-up may miss an order that is entered again while it runs.
+            next_in, was_waiting = peer.journal.next_in, request[11] in self.waiting
+            order = await self._order_with_id_of(request)
+            if order or peer.journal.next_in == next_in:
+                break
         if exec_id not in notes or self._is_over():
             return
         notes.put(exec_id, None)
@@ -477,7 +481,7 @@ class ExecutionTracker:
                 self.reporter.status(order, (103, 6), (58, text), exec_type="8")
             else:
                 reject(peer, request, _DUPLICATE, text)
-        elif not (order or request[11] in self.waiting):  # else the new shard has got it after all
+        elif not (order or was_waiting or request[11] in self.waiting):
             reject(peer, request, 0, "not entered: the symbol is moving to another shard")
 
     async def _order_with_id_of(self, request: FixMessage) -> api.Order | None:
