@@ -256,7 +256,10 @@ class Rollout:
         self._survey()
 
     def _restart_outdated(self) -> None:
-        """A forced restart may need the next host's too, as when all certificates have expired."""
+        """Host by host. In a forced run, only its node must be up before the next host restarts.
+
+        etcd and the services may need that next restart, as when all certificates have expired.
+        """
         unconfirmed = {}
         for host in self._hosts:
             plans = [plan for plan in self._plans(host) if plan.is_outdated]
@@ -274,12 +277,16 @@ class Rollout:
             self._report(f"{host.name}: restarting {_names(plans)}")
             host.restart(plans, tries_databases=not self._options.is_forced)
             if self._options.is_forced:
+                host.await_started(plan for plan in plans if plan.part.name in self._node_names())
                 host.watch_start(plans)
                 unconfirmed[host] = plans
             else:
                 host.await_started(plans)
         for host, plans in unconfirmed.items():
             host.await_started(plans)
+
+    def _node_names(self) -> set[str]:
+        return {node.name for node in self._nodes}
 
     def _await_service(self) -> None:
         if not self._options.is_forced:

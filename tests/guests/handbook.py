@@ -55,10 +55,7 @@ class Reader:
         self._hosts = [f"{name}.{DOMAIN}" for name in hosts]
         self._values = {}
         self.differences = []
-        self.new_terminal()
-
-    def new_terminal(self):
-        (self._site.folder / "variables").write_text(f"export CURL_CA_BUNDLE={ROOT_FILE}")
+        (site.folder / "variables").write_text(f"export CURL_CA_BUNDLE={ROOT_FILE}")
 
     def follow(self, name, heading=None, steps=None):
         """Returns all the output."""

@@ -208,7 +208,6 @@ def test_a_site_died(site, reader):
 
 
 def test_restore(site, reader):
-    reader.new_terminal()
     reader.follow("daily-checks", "If the backup is old")
     reader.follow("daily-checks", "Steps", [5])
     later_deposit = deposit(reader, 23)
