@@ -83,6 +83,8 @@ def _closing_trades(seed):
             if hasattr(command, "operator") and not isinstance(command, SetMarks | SetPhase):
                 continue  # it may move positions without a trade
             for trade in (x for x in events if isinstance(x, Trade)):
+                if trade.buy.account_id == trade.sell.account_id:
+                    continue  # a long is closed against its short, which leaves their sum (R18.13)
                 for order, qty in ((trade.buy, trade.qty), (trade.sell, -trade.qty)):
                     key = order.account_id, order.instrument_id
                     held[key] += qty
