@@ -167,11 +167,11 @@ groups:
         annotations:
           summary: "Memory, disk or a table is nearly full"
           first_action: |-
-            {{- if and (eq $labels.service "") (match "^disk$" $labels.alarm) }}Grow the volume, or free space with `exctl journal prune`.
+            {{- if and (eq $labels.service "") (match "^disk$" $labels.alarm) }}Find what fills that host's disk, and make room or grow the volume: see docs/handbook/full-disk.md.
             {{- else if and (eq $labels.service "") (match "^memory$" $labels.alarm) }}Run `exctl capacity show`, then raise the limit or cancel orders.
             {{- else if and (eq $labels.service "") (match "^tables$" $labels.alarm) }}Run `exctl capacity show` to see which one, and what fills it.
             {{- else if and (eq $labels.service "") (match "^retention$" $labels.alarm) }}Repair the archive or start the consumer that the alarm names.
-            {{- else if (match "^disk$" $labels.alarm) }}Grow the volume.
+            {{- else if (match "^disk$" $labels.alarm) }}Find what fills that host's disk, and make room or grow the volume: see docs/handbook/full-disk.md.
             {{- end }}
           runbook: docs/reference/monitoring.md#lockstepcapacity
       - alert: LockstepDiskFilling
@@ -230,7 +230,7 @@ groups:
         annotations:
           summary: "A service's database has lost commits"
           first_action: |-
-            Read its notice in `exctl status` for what must be repeated. FIX clients must reset their sequence numbers.
+            Read its notice in `exctl status` for what must be repeated. FIX clients must reset their sequence numbers. If the database was emptied, restore it. The alarm ends 15 minutes after it was raised, also after a restore.
           runbook: docs/reference/monitoring.md#lockstepdatabasewentback
       - alert: LockstepUnreachable
         expr: |-

@@ -39,6 +39,8 @@ class LinkIdentity:
     ) -> None:
         self.why_refused: Callable[[bytes], str] = lambda _certificate: ""
         try:
+            for file in certificate, key, ca:
+                file.open("rb").close()  # OpenSSL's error would not name the file
             self.server = _context(ssl.PROTOCOL_TLS_SERVER, certificate, key, ca)
             self.client = _context(ssl.PROTOCOL_TLS_CLIENT, certificate, key, ca)
             self.wires = wires_of(certificate, key, ca) if wires_of else None

@@ -68,6 +68,7 @@ def test_install(site, reader):
 
 def test_go_public(reader):
     reader.follow("go-public")
+    assert "exctl user invite carol" in reader.run("exctl user add carol --role support --invite")
 
 
 def test_take_deposits(site, reader):
@@ -219,6 +220,22 @@ def test_restore(site, reader):
     export_addresses(site, "new-addresses.csv")
     reader.follow("restore", "Before you resume")
     reader.follow("restore", "Check")
+
+
+def test_restore_only_the_database(site, reader):
+    """It comes late, because it leaves alarms for 15 minutes."""
+    reader.follow("daily-checks", "If the backup is old")
+    reader.follow("daily-checks", "Steps", [5])
+    later_deposit = deposit(reader, 5)
+    node = site.shell("systemctl show -p MainPID lockstep-node@n1", "a").stdout
+
+    reader.follow("restore", "Steps", [1])
+    reader.follow("restore", "Only the database", [2])
+    reader.follow("restore", "Steps", [4, 6, 7])
+    reader.follow("restore", "Only the database", [4])
+
+    assert later_deposit in reader.run("exctl deposit list --state completed")
+    assert site.shell("systemctl show -p MainPID lockstep-node@n1", "a").stdout == node
 
 
 def test_a_drill(site, reader):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 import click
@@ -13,6 +14,7 @@ from cli.framework.verb import App, Verb, noun, with_app, yes_option
 if TYPE_CHECKING:
     from cli.framework.output import Columns
     from exchange.api.v1.access_service_pb2 import User
+    from exchange.client import AsyncClient
 
 user = noun("user", "Users and their roles.")
 
@@ -56,8 +58,18 @@ def add(
       exctl user add rita --role risk
       exctl user add ivy --role investor --member alice --account ivy
     """
-    place = {"member": member or "", "account": account or ""}
-    created = app.run(lambda client: client.create_user(name, role, **place))
+    from exchange.client import ClientError
+
+    async def create(client: AsyncClient) -> User:
+        try:
+            return await client.create_user(name, role, member=member or "", account=account or "")
+        except ClientError as error:
+            if invites and error.reason == "APPROVAL_REQUIRED":
+                message = f"{error.message}; then get the link with `exctl user invite {name}`"
+                error.fault = replace(error.fault, message=message)
+            raise
+
+    created = app.run(create)
     if invites:
         _invite(app, name)
     else:

@@ -385,7 +385,7 @@ def test_plain_links_are_for_the_loopback_only() -> None:
 def test_an_identity_that_cannot_be_read_is_refused(pki: Pki, tmp_path: Path) -> None:
     pki.identity("n1")
     pki.identity("n2")
-    with pytest.raises(LinkError, match="cannot be used"):
+    with pytest.raises(LinkError, match=r"cannot be used: .*No such file.*no\.pem"):
         LinkIdentity(tmp_path / "no.pem", pki.folder / "n1.key", pki.folder / "ca.pem")
     with pytest.raises(LinkError, match="cannot be used"):
         LinkIdentity(pki.folder / "n1.pem", pki.folder / "n2.key", pki.folder / "ca.pem")
