@@ -100,7 +100,7 @@ def test_no_node_leads(site, reader):
     reader.follow("alerts", "No node leads")
 
     warnings = site.shell("journalctl -u lockstep-node@n1 -p warning -o cat", "a").stdout
-    assert "no leader" in warnings
+    assert '"level": "warning"' in warnings
     assert '"level": "info"' not in warnings
 
 

@@ -35,6 +35,20 @@ def test_a_consumer_holds_the_log_up_to_the_bound(damaged, stored, bound, kept, 
     assert alarm in text
 
 
+@pytest.mark.parametrize(("reported", "is_lost"), [(3000, False), (2999, True)])
+def test_a_quiet_markets_old_report_is_no_alarm_on_a_pruned_node(reported, is_lost):
+    events = SimpleNamespace(
+        first_seq=5001,
+        last_seq=5010,
+        first_seq_from=lambda _: 5005,
+        read_from=lambda seq, _: [SimpleNamespace(log_index=seq)],
+    )
+    data = SimpleNamespace(events=events)
+    held, alarm = held_for_consumers(data, RetentionConfig(bytes=1), 5005, {"audit": reported})
+
+    assert (held, "no longer kept" in alarm) == (5005 if is_lost else 5001, is_lost)
+
+
 def test_seqs_skipped_by_a_fork_do_not_count_as_lag():
     first = 10**12
     forks = [Fork(100, 50, 0, first, 0, 0, first)]

@@ -137,6 +137,8 @@ LEASES = _add("runtime.lease", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)
 """If unreadable, it counts as held, and expires."""
 CONSUMERS = _add("runtime.consumer", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)
 """Positions, which let retention free space. An unreadable one keeps every event."""
+CONSUMER_STEP_EVENTS = 1000
+"""A report is an event itself. Without a minimum step, an idle market's log would grow."""
 SHARD_STORES = _add("runtime.shard_store", "node", OPAQUE)
 """By service: its copy on this shard stores rows that the home shard lacks, so backups need it.
 `exctl service forget` deletes it, once the home copy has taken the shard back."""

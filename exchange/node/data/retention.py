@@ -13,10 +13,14 @@ from typing import Final
 
 from exchange.config.node_config import RetentionConfig
 from exchange.model.store.histories import Fork, distance
+from exchange.model.store.namespaces import CONSUMER_STEP_EVENTS
 from exchange.model.wire.codec import decode_entry_head
 from storage.data_directory import DataDirectory
 
 DAY_NS: Final = 86_400 * 1_000_000_000
+
+UNREPORTED_EVENTS: Final = 2 * CONSUMER_STEP_EVENTS
+"""How far a consumer that keeps up can be past its report: it stores and reports in steps."""
 
 SPARE: Final = 8
 """A log that has reached its limit of bytes is made shorter by an eighth of it, and old days go
@@ -96,7 +100,7 @@ def held_for_consumers(
     bound = limits.consumer_events
     for name, stored in sorted(positions.items()):
         owed = distance(forks, stored, cut - 1)  # events that are kept only for this consumer
-        if owed > bound or distance(forks, stored, events.first_seq - 1):
+        if owed > bound or distance(forks, stored, events.first_seq - 1) > UNREPORTED_EVENTS:
             alarms.append(
                 f"consumer {name} stopped at seq {stored} and its events are no longer kept "
                 f"(retention.consumer_events = {bound}): rebuild or remove it"

@@ -6,12 +6,11 @@ import asyncio
 
 from exchange.client import AsyncClient, ClientError
 from exchange.feeds.refdata.records import Records
-from exchange.model.store.namespaces import CONSUMERS, SHARD_STORES
+from exchange.model.store.namespaces import CONSUMER_STEP_EVENTS, CONSUMERS, SHARD_STORES
 from exchange.services.runtime.cluster.connections import log
 
 PERIOD_S = 30.0
-STEP_EVENTS = 1000
-"""A report is an event itself. Without a minimum step, an idle market's log would grow."""
+STEP_EVENTS = CONSUMER_STEP_EVENTS
 
 
 class PositionReporter:
