@@ -85,6 +85,7 @@ class Rollout:
         self._all_hosts = {name: RemoteHost(name, own) for name, own in parts.items()}
         self._hosts = [self._all_hosts[name] for name in options.only or parts]
         self._surveys: dict[str, HostSurvey] = {}
+        self._unconfirmed: list[tuple[RemoteHost, Sequence[PartPlan]]] = []
         self._survey()
         database = [self._all_hosts[name] for name in self._deployment.database]
         answering = [host for host in database if host.name in self._surveys]
@@ -123,7 +124,7 @@ class Rollout:
         if not (state.may_have_run or self._options.restores):
             begin_first_install(self._venue)
         if starting := self._put_stopped_in_place(gateways=False):
-            _start_together(starting)
+            self._start_together(starting)
             self._await_service()
         self._survey()
         for name in state.sqlite_hosts:
@@ -131,13 +132,15 @@ class Rollout:
         starting = self._put_stopped_in_place(gateways=True)
         if not self._options.restores:
             record_installed(self._venue, self._deployment)
-        _start_together(starting)
+        self._start_together(starting)
         self._survey()
         if not self._options.restores:
             self._restart_outdated()
             if not (self._options.is_forced or self._absent()):
                 self._watch.await_all_copies(len(self._deployment.services))
             self._make_first_backups()
+        for host, plans in self._unconfirmed:
+            host.await_started(plans)
         self._report_exceptions()
 
     def _job(self) -> str:
@@ -256,11 +259,6 @@ class Rollout:
         self._survey()
 
     def _restart_outdated(self) -> None:
-        """Host by host. In a forced run, only its node must be up before the next host restarts.
-
-        etcd and the services may need that next restart, as when all certificates have expired.
-        """
-        unconfirmed = {}
         for host in self._hosts:
             plans = [plan for plan in self._plans(host) if plan.is_outdated]
             if not plans:
@@ -276,17 +274,27 @@ class Rollout:
                 self._watch.hand_over_from([plan.part.name for plan in plans])
             self._report(f"{host.name}: restarting {_names(plans)}")
             host.restart(plans, tries_databases=not self._options.is_forced)
-            if self._options.is_forced:
-                host.await_started(plan for plan in plans if plan.part.name in self._node_names())
-                host.watch_start(plans)
-                unconfirmed[host] = plans
-            else:
-                host.await_started(plans)
-        for host, plans in unconfirmed.items():
-            host.await_started(plans)
+            self._await_started(host, plans)
 
-    def _node_names(self) -> set[str]:
-        return {node.name for node in self._nodes}
+    def _start_together(self, starting: PlansByHost) -> None:
+        """A member of etcd, and the services, are ready only once other hosts run."""
+        for host, plans in starting.items():
+            host.start(plans)
+        for host, plans in starting.items():
+            self._await_started(host, plans)
+
+    def _await_started(self, host: RemoteHost, plans: Sequence[PartPlan]) -> None:
+        """A forced run waits only for the node here, and for the other units at its end.
+
+        Those may need the next host's restart, as when all certificates have expired.
+        """
+        if not self._options.is_forced:
+            host.await_started(plans)
+            return
+        nodes = {node.name for node in self._nodes}
+        host.await_started(plan for plan in plans if plan.part.name in nodes)
+        host.watch_start(plans)
+        self._unconfirmed.append((host, plans))
 
     def _await_service(self) -> None:
         if not self._options.is_forced:
@@ -332,11 +340,3 @@ def _refuse(problems: Sequence[str]) -> None:
 
 def _names(plans: Sequence[PartPlan]) -> str:
     return ", ".join(plan.part.name for plan in plans)
-
-
-def _start_together(starting: PlansByHost) -> None:
-    """A member of etcd, and the services, are ready only once other hosts run."""
-    for host, plans in starting.items():
-        host.start(plans)
-    for host, plans in starting.items():
-        host.await_started(plans)
