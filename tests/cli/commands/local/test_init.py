@@ -362,6 +362,31 @@ def shard_steps():
     return map(textwrap.dedent, re.findall(r"(?s)```sh\n(.*?) *```", text)[:4])
 
 
+def back_up_the_shards_services(own_services, unit, processes):
+    """Start them with these two steps of the handbook, back them up and restore them."""
+    issue, files = own_services.split("\n", 1)
+    follow(issue, processes)
+    subprocess.run(["/bin/sh", "-ec", files], check=True)
+    (names,) = re.findall(r"s/service run/& ([a-z ]+)/", unit)
+    command = f"-m cli.exchange service run {names} --config s2-services/services.toml"
+    services = subprocess.Popen([sys.executable, *command.split()], env=child_environment())
+    processes.enter_context(services)
+    processes.callback(services.terminate)
+    wanted = len(names.split())
+    until(
+        lambda: run("--shard", "s2", "service", "list").stdout.count("running") == wanted,
+        seconds=120,
+    )
+    follow("exctl cluster wait", processes)
+    backup = run("venue", "backup", "backup", "--encryption-key", "prod/master.key")
+    assert backup.exit_code == 0, backup.output
+    assert "s2/audit" in backup.stdout
+    restore = "venue restore backup --shard s2 --services restored/services.toml"
+    shutil.copytree("s2-services", "restored", ignore=shutil.ignore_patterns("data"))
+    follow(f"exctl {restore} --encryption-key prod/master.key", processes)
+    assert Path("restored/data/audit").is_dir()
+
+
 def trade(symbol):
     for name, side in (("m0", "buy"), ("m19", "sell")):
         identity = ("--cert", f"prod/pki/{name}.pem", "--key", f"prod/pki/{name}.key")
@@ -422,24 +447,4 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
         doctor = run("doctor")
         assert doctor.exit_code == 0, doctor.output
 
-        issue, files = own_services.split("\n", 1)
-        follow(issue, processes)
-        subprocess.run(["/bin/sh", "-ec", files], check=True)
-        (names,) = re.findall(r"s/service run/& ([a-z ]+)/", unit)
-        command = f"-m cli.exchange service run {names} --config s2-services/services.toml"
-        services = subprocess.Popen([sys.executable, *command.split()], env=child_environment())
-        processes.enter_context(services)
-        processes.callback(services.terminate)
-        wanted = len(names.split())
-        until(
-            lambda: run("--shard", "s2", "service", "list").stdout.count("running") == wanted,
-            seconds=120,
-        )
-        follow("exctl cluster wait", processes)
-        backup = run("venue", "backup", "backup", "--encryption-key", "prod/master.key")
-        assert backup.exit_code == 0, backup.output
-        assert "s2/audit" in backup.stdout
-        restore = "venue restore backup --shard s2 --services restored/services.toml"
-        shutil.copytree("s2-services", "restored", ignore=shutil.ignore_patterns("data"))
-        follow(f"exctl {restore} --encryption-key prod/master.key", processes)
-        assert Path("restored/data/audit").is_dir()
+        back_up_the_shards_services(own_services, unit, processes)
