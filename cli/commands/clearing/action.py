@@ -7,6 +7,8 @@ from typing import Any
 import click
 
 from cli.commands.clearing.calls import account_option, change, rows, show
+from cli.framework import exit_codes
+from cli.framework.output import warn
 from cli.framework.params import NUMBER, Whole
 from cli.framework.verb import App, Verb, member_option, noun, request_id_option, with_app
 
@@ -70,7 +72,16 @@ def announce(app: App, /, request_id: str | None, **terms: Any) -> None:
       exctl action announce ABC split --ratio 10:1 --record 2027-06-03 --pay 2027-06-04
       exctl action announce ABC spin-off --into XYZ --ratio 0.241917 --ex 2027-07-01
     """
-    change(app, "AnnounceCorporateAction", action=terms, request_id=request_id)
+    try:
+        change(app, "AnnounceCorporateAction", action=terms, request_id=request_id)
+    except SystemExit as end:
+        if end.code == exit_codes.UNREACHABLE:
+            symbol = terms["symbol"].upper()
+            warn(
+                f"{symbol} trades on its old terms until clearing confirms this action. If the "
+                f"ex-date comes first, run `exctl halt {symbol} --reason TEXT`"
+            )
+        raise
 
 
 @action.command("cancel", cls=Verb)

@@ -30,7 +30,7 @@ from exchange.services.clearing.accounts.report import AccountReport
 from exchange.services.clearing.api import listings, price_preview
 from exchange.services.clearing.api.listings import QueryScope
 from exchange.services.clearing.api.merger_check import merger_warning
-from exchange.services.clearing.assets import expiry
+from exchange.services.clearing.assets import ex_date_holds, expiry
 from exchange.services.clearing.bookkeeper import Bookkeeper
 from exchange.services.clearing.books import views
 from exchange.services.clearing.books.engine_balances import BREAKS_MAX
@@ -50,6 +50,7 @@ REPORTS_AT_ONCE = 2
 FAULTS_SHOWN = 10
 
 _LACKS_FUNDS = frozenset({"INSUFFICIENT_CASH", "INSUFFICIENT_MARGIN"})
+HOLD_ROUNDS = 3
 _CHANGE_WHAT_IS_DUE = frozenset(
     {"AdvanceBusinessDate", "AnnounceCorporateAction", "SetClearingRules"}
 )
@@ -133,8 +134,20 @@ class ClearingServicer:
         is_retry = await self._keeper.look(lambda books: books.history.request(key))
         warning = "" if is_retry else await merger_warning(self._keeper, request)
         answer = await self._submit(request, call)
-        answer.summary += warning and f"; warning: {warning}"
+        for one in filter(None, (warning, await self._hold_warning(request.action.symbol.upper()))):
+            answer.summary += f"; warning: {one}"
         return answer
+
+    async def _hold_warning(self, symbol: str) -> str:
+        """Empty once the engine will halt the share on its ex-date, even with clearing down."""
+        for _ in range(HOLD_ROUNDS):
+            if not await self._keeper.look(lambda x: ex_date_holds.is_unconfirmed(x, symbol)):
+                return ""
+            await self._keeper.acted()
+        return (
+            f"the engine has not confirmed the ex-date yet. If clearing is down on that day, halt "
+            f"{symbol} yourself, or it trades on the old terms"
+        )
 
     async def summarize(self, request: Any) -> str:
         """Refuse an invalid request before it waits for approval, and spell out what ids name."""

@@ -45,6 +45,17 @@ def is_in_force(books: ClearingBooks, key: int) -> bool:
     return all(has_come(due_ns, now_ns) for due_ns in (books.engine_holds.get(key, 0), *coming))
 
 
+def is_unconfirmed(books: ClearingBooks, symbol: str) -> bool:
+    """Whether a share would trade past an announced ex-date if clearing stopped now."""
+    for action in books.actions.values():
+        key = action.instrument
+        is_waiting = action.symbol == symbol and action.status == "announced"
+        if is_waiting and books.has_fences(books.market.instruments[key]):
+            wanted_ns = books.ex_date_holds.get(key, 0)
+            return bool(wanted_ns) and not has_come(books.engine_holds.get(key, 0), wanted_ns)
+    return False
+
+
 def note_record(books: ClearingBooks, key: int, due_ns: int, *, is_ours: bool) -> None:
     """Follow the engine's record of a hold. Staff or a split by hand may have written it too."""
     for holds in [books.engine_holds] if is_ours else [books.engine_holds, books.ex_date_holds]:

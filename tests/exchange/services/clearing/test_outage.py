@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import pytest
+from grpc import StatusCode
 
-from exchange.client import ClientError
+from exchange.client import ClientError, OverloadedError
+from exchange.client.errors import Fault
 from exchange.model.reject import RejectReason as R
 from exchange.model.store.namespaces import CLEARING_PROGRESS
 from exchange.model.versions.rules_version import RULES_10
 from exchange.node.market.active_rules import ActiveRules
+from exchange.services.clearing.sender import EngineCommandSender
 from tests.exchange.services.clearing.rig import january, open_desk, set_clock
 from tests.exchange.services.clearing.test_risk_model import account, money, owed
 from tests.service_rig import refusal
@@ -59,6 +62,21 @@ async def test_a_dividend_holds_a_share_and_a_canceled_one_does_not(desk):
     assert not await bid(desk, "XYZ", "25")
     await restart(desk)
     assert not await bid(desk, "ABC", "99")
+
+
+async def test_an_announcement_warns_unless_the_engine_has_its_ex_date(desk, monkeypatch):
+    async def overloaded(*_, **__):
+        raise OverloadedError(Fault(StatusCode.RESOURCE_EXHAUSTED, "QUEUE_FULL", "full", True))
+
+    async def split(symbol, day):
+        action = {"symbol": symbol, "kind": "split", "ratio": "2:1", "ex_date": f"2040-01-{day}"}
+        return (await desk.call("AnnounceCorporateAction", action=action)).summary
+
+    assert "halt" not in await split("ABC", 12)
+    monkeypatch.setattr(EngineCommandSender, "hold_ex_date", overloaded)
+    assert "halt" not in await split("ABC", 13)
+    assert "halt ABC yourself" in await split("ABC", 11)
+    assert "halt XYZ yourself" in await split("xyz", 10)
 
 
 async def test_proceeds_that_clearing_has_not_seen_cannot_be_withdrawn(desk):

@@ -82,6 +82,13 @@ def exctl(desk, tmp_path, monkeypatch):
     return run
 
 
+async def test_an_announcement_without_an_answer_says_to_halt_the_share(desk, exctl):
+    await desk.venue.stop("clearing")
+    announce = "--timeout 0.3 action announce abc split --ratio 2:1 --ex 2040-02-01"
+    assert "run `exctl halt ABC " in await exctl(announce, 3)
+    await desk.venue.restart("clearing")
+
+
 async def test_the_ledger_verbs(desk, exctl):
     await desk.cash("mm1", "1200")
     await desk.cash("bob", "0.000000000000000001", "ETH")
