@@ -10,16 +10,23 @@ from cli.deployment.object_store import ObjectStore
 from exchange.config.address import is_loopback, parse_address
 from exchange.config.cluster_config import ClusterNode
 from exchange.files.documents import load
+from exchange.files.text import replace_text
 from exchange.model.venue.editions import EDITIONS
 
+EDITION_FILE = "edition.toml"
 LOG_PERCENT = 35
 """Of a disk. The rest is for snapshots, the archive, and a backup that is being staged."""
 LIMITING_EDITIONS = EDITIONS[EDITIONS.index("0.4") :]
 
 
+def record_edition(venue: Path, edition: str) -> None:
+    """For later shards. The nodes' folders also name it, but may be moved to their hosts."""
+    replace_text(venue / EDITION_FILE, f'edition = "{edition}"\n')
+
+
 def edition_of(venue: Path) -> str:
     """The edition that `exchange init` wrote into a directory, or "". Raises OperatorFault."""
-    for path in sorted(venue.glob("*/node.toml")):
+    for path in (*sorted(venue.glob("*/node.toml")), *venue.glob(EDITION_FILE)):
         return str(load(path, dict).get("edition", ""))
     return ""
 

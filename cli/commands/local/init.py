@@ -156,10 +156,9 @@ def init_command(
     """
     from cli.deployment.helm_values import HelmRelease, write_shard_values, write_values
     from cli.deployment.layouts import choose_layout
-    from cli.deployment.log_limits import edition_of, retention_tables
-    from cli.deployment.object_store import ObjectStore
+    from cli.deployment.log_limits import edition_of, record_edition, retention_tables
     from cli.framework.contexts import refuse_taken
-    from cli.local.host_files import place_nodes, write_cluster
+    from cli.local.host_files import MASTER_KEY, place_nodes, write_cluster
 
     _check_options(click.get_current_context().params)
     release = HelmRelease.parse(kubernetes) if kubernetes else None
@@ -170,8 +169,7 @@ def init_command(
     nodes = place_nodes(names, port, f"{root.name}-" if venue else "", chosen.kinds)
     refuse_taken(context := context or root.name)
     aliases = release.aliases(parts) if release else []
-    s3 = ObjectStore.parse(s3_url, s3_endpoint, s3_credentials) if s3_url is not None else None
-    s3 = s3.of_shard(root.name) if s3 and venue else s3
+    s3 = _object_store(s3_url, s3_endpoint, s3_credentials, shard=root.name if venue else "")
     venue_edition = edition_of(venue) if venue else edition
     # The chart writes its own node.toml.
     is_production = not release and _is_production(venue_edition)
@@ -187,6 +185,8 @@ def init_command(
         elif release:
             write_values(new, release, edition, public, s3, layout=chosen)
         else:
+            if is_production and edition:
+                record_edition(new, edition)
             setup.write(new, nodes, deployment, f"lockstep-{root.name}" if venue else "lockstep")
             _check_ports(new, venue, setup.hosts, is_production)
 
@@ -200,7 +200,7 @@ def init_command(
         retention={} if release else retention_tables(nodes, venue_edition, s3),
         complete=complete,
         on_single_copy=chosen.on_single_copy,
-        encrypts=_is_shard_encrypted(venue, is_production) if venue else is_production,
+        encrypts=is_production and (not venue or (venue / MASTER_KEY).exists()),
     )
     is_first = _add_context(context, nodes, (venue or root).resolve() / "pki")
     _show_next_steps(directory, nodes, release, is_shard=bool(venue))
@@ -208,12 +208,15 @@ def init_command(
     _show_context(context, nodes, root.name if venue else "", is_first=is_first)
 
 
-def _is_shard_encrypted(venue: Path, is_production: bool) -> bool:
-    """If the nodes' folders were moved away, the edition is unknown and the key alone decides."""
-    from cli.local.host_files import MASTER_KEY
+def _object_store(
+    url: str | None, endpoint: str, credentials: Path | None, *, shard: str
+) -> ObjectStore | None:
+    from cli.deployment.object_store import ObjectStore
 
-    has_nodes = any(venue.glob("*/node.toml"))
-    return (venue / MASTER_KEY).exists() and (is_production or not has_nodes)
+    if url is None:
+        return None
+    store = ObjectStore.parse(url, endpoint, credentials)
+    return store.of_shard(shard) if shard else store
 
 
 def _is_production(edition: str | None) -> bool:

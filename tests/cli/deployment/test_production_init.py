@@ -217,14 +217,15 @@ def test_a_shards_nodes_are_installed_through_a_link_to_the_venues_authority(mon
     assert Path("s2/monitoring/prometheus.yml").read_text().count("job_name") == 1
 
 
-def test_a_shard_is_encrypted_although_the_venues_node_folders_were_moved_away():
+def test_a_shard_gets_the_editions_defaults_although_the_venues_node_folders_were_moved_away():
     exchange(f"init prod {WHOLE}")
     (PROD / "n1/secrets.key").rename(PROD / "secrets.key")
     for name in "n1", "n2", "n3":
         (PROD / name).rename(name)
     exchange("init s2 --hosts d.test,e.test,f.test --shard-of prod")
 
-    assert "[encryption]" in Path("s2/s2-n1/node.toml").read_text()
+    settings = tomllib.loads(Path("s2/s2-n1/node.toml").read_text())
+    assert {"encryption", "retention", "metrics_listen"} <= settings.keys()
     assert Path("s2/s2-n1/master.key").read_bytes() == (PROD / "master.key").read_bytes()
 
 

@@ -423,7 +423,7 @@ def test_the_manual_sets_up_a_tls_venue_in_ten_commands_and_adds_a_shard(monkeyp
         Path("bands.csv").write_text(f"Symbol,Reference,Static Band Bp\n{bands}")
         follow("exctl instrument import bands.csv\nexctl band set S499 --dynamic-bp 500", processes)
 
-        # A shard gets the venue's secrets key and edition from a node's folder.
+        # A shard gets the venue's secrets key from a node's folder.
         shutil.copytree("n1", "prod/n1", ignore=shutil.ignore_patterns("data"))
         Path("services.toml").write_text(
             f'endpoints = "localhost:{port},127.0.0.2:{port},127.0.0.3:{port}"\n'
