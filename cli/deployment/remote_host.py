@@ -23,8 +23,10 @@ SSH_OPTIONS = "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=15"
 SSH_FAILED = 255
 IGNORE_INTERRUPTS = "trap", "", "HUP", "INT", "PIPE"
 LINES_SHOWN = 25
-START_S, EARLY_FAILURE_S = 1800, 30
+START_S = 1800
 """A node may replay much of its log, and the services may migrate their stores."""
+EARLY_FAILURE_S = 30
+"""A unit with a wrong setting or key fails within this time."""
 
 
 @cache

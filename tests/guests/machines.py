@@ -100,10 +100,6 @@ class Guests(Site):
             )
         self.boot(name)
 
-    def resize_volume(self, name, size):
-        volume = self.folder / name / DATA_VOLUME
-        subprocess.check_call(["mount", "-o", f"remount,size={size}", volume])
-
     def boot(self, name):
         groups = self._control_groups(name)
         for group in groups:
