@@ -17,6 +17,7 @@ from exchange.native.topics import FIX as NATIVE
 from exchange.protocols.fix.codec import SOH
 from exchange.services.fix import lost_orders, restores, store
 from exchange.services.fix.application.execution_reports.tracker import ExecutionTracker
+from exchange.services.fix.application.orders.order_entry import FixOrderEntry
 from exchange.services.fix.buffered_store import BufferedStore
 from tests.exchange.services.fix.power_switch import PowerSwitch, fix_log, restart, settings
 from tests.exchange.services.fix.rig import Trader
@@ -266,9 +267,29 @@ async def test_a_duplicate_gets_one_answer(tmp_path, power, monkeypatch, copy, l
         await fix.expect_nothing_more()
 
 
+def keep_requests_queued_during_the_look_up(monkeypatch):
+    start = FixOrderEntry.start
+
+    async def slow_start(entry):
+        journal = entry.peer.journal
+        await eventually(lambda: journal.unanswered and journal.unentered_orders)
+        recovered = await start(entry)
+        await eventually(lambda: not journal.unentered_orders)
+        return recovered
+
+    monkeypatch.setattr(FixOrderEntry, "start", slow_start)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "logon", ["resend", "reset", "reset and enter again", "enter again during the look-up"]
+    "logon",
+    [
+        "resend",
+        "reset",
+        "reset and enter again",
+        "enter again during the look-up",
+        "reset and queue",
+    ],
 )
 async def test_one_for_a_moved_symbol_gets_one_answer(tmp_path, power, monkeypatch, logon):
     async with sharded(tmp_path, "fix", config=settings()) as v:
@@ -307,6 +328,11 @@ async def test_one_for_a_moved_symbol_gets_one_answer(tmp_path, power, monkeypat
             await fix.ask(ORDER + "b", "150=0|11=b")
             await fix.ask("35=F|11=y|41=b", "150=4")
             may_return.set()
+        elif logon == "reset and queue":
+            keep_requests_queued_during_the_look_up(monkeypatch)
+            await restart(v, power, fix)
+            await fix.logon(reset=True)
+            await fix.ask(ORDER + "b", "150=0|11=b")
         else:
             await restart(v, power, fix)
             await fix.logon(reset=logon == "reset")

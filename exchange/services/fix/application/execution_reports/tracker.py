@@ -33,7 +33,7 @@ from exchange.model.store.histories import Fork
 from exchange.model.store.shard_transfer import SESSION_BITS
 from exchange.model.store.shards import shard_number
 from exchange.model.units import NS_PER_S
-from exchange.protocols.fix.codec import FixMessage, timestamp
+from exchange.protocols.fix.codec import FixMessage, parse, timestamp
 from exchange.protocols.fix.session import CLOSED
 from exchange.protocols.fix.tags import Tag
 from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
@@ -467,7 +467,7 @@ class ExecutionTracker:
         peer, notes = self.peer, self.peer.journal.unentered_orders
         request = self._lost_request(unentered.request)
         while True:  # The look-up may miss an order that is entered again while it runs.
-            next_in, was_waiting = peer.journal.next_in, request[11] in self.waiting
+            next_in, was_under_way = peer.journal.next_in, self._is_under_way(request[11])
             order = await self._order_with_id_of(request)
             if order or peer.journal.next_in == next_in:
                 break
@@ -481,8 +481,13 @@ class ExecutionTracker:
                 self.reporter.status(order, (103, 6), (58, text), exec_type="8")
             else:
                 reject(peer, request, _DUPLICATE, text)
-        elif not (order or was_waiting or request[11] in self.waiting):
+        elif not (order or was_under_way or self._is_under_way(request[11])):
             reject(peer, request, 0, "not entered: the symbol is moving to another shard")
+
+    def _is_under_way(self, cl_ord_id: str) -> bool:
+        """Whether an order with this ClOrdID is sent or queued, and so will get its own answer."""
+        queued = (one.get(11) for one in map(parse, self.peer.journal.unanswered) if one[35] == "D")
+        return cl_ord_id in self.waiting or cl_ord_id in queued
 
     async def _order_with_id_of(self, request: FixMessage) -> api.Order | None:
         """The order that has a request's ClOrdID, on any shard. This waits through an outage."""
