@@ -174,7 +174,9 @@ async def carry_out(
     if time.time() > held.expires:
         return replace(held, state="failed", result="interrupted; check whether it took effect")
     try:
-        await handler(held.decoded(), call._replace(principal=requester))
+        response = await handler(held.decoded(), call._replace(principal=requester))
     except ClientFault as refusal:
         return replace(held, state="failed", result=f"{refusal.reason}: {refusal.message:.300}")
-    return replace(held, state="done")
+    # The requester never sees this response, so its warnings go to whoever approved.
+    _, marker, warnings = str(getattr(response, "summary", "")).partition("warning: ")
+    return replace(held, state="done", result=f"{marker}{warnings:.600}")

@@ -75,11 +75,12 @@ def announce(app: App, /, request_id: str | None, **terms: Any) -> None:
     try:
         change(app, "AnnounceCorporateAction", action=terms, request_id=request_id)
     except SystemExit as end:
-        if end.code == exit_codes.UNREACHABLE:
+        if end.code == exit_codes.UNREACHABLE and terms["kind"] != "symbol_change":
             symbol = terms["symbol"].upper()
             warn(
-                f"{symbol} trades on its old terms until clearing confirms this action. If the "
-                f"ex-date comes first, run `exctl halt {symbol} --reason TEXT`"
+                "when clearing answers, announce this again unless `exctl action list` has it. If "
+                f"the ex-date comes first, run `exctl halt {symbol} --reason TEXT`, or {symbol} "
+                "trades on its old terms"
             )
         raise
 

@@ -50,7 +50,6 @@ REPORTS_AT_ONCE = 2
 FAULTS_SHOWN = 10
 
 _LACKS_FUNDS = frozenset({"INSUFFICIENT_CASH", "INSUFFICIENT_MARGIN"})
-HOLD_ROUNDS = 3
 _CHANGE_WHAT_IS_DUE = frozenset(
     {"AdvanceBusinessDate", "AnnounceCorporateAction", "SetClearingRules"}
 )
@@ -140,10 +139,11 @@ class ClearingServicer:
 
     async def _hold_warning(self, symbol: str) -> str:
         """Empty once the engine will halt the share on its ex-date, even with clearing down."""
-        for _ in range(HOLD_ROUNDS):
-            if not await self._keeper.look(lambda x: ex_date_holds.is_unconfirmed(x, symbol)):
-                return ""
-            await self._keeper.acted()
+        is_unconfirmed = partial(ex_date_holds.is_unconfirmed, symbol=symbol)
+        if await self._keeper.look(is_unconfirmed):
+            await self._keeper.acted()  # only once more, to answer within a client's usual timeout
+        if not await self._keeper.look(is_unconfirmed):
+            return ""
         return (
             f"the engine has not confirmed the ex-date yet. If clearing is down on that day, halt "
             f"{symbol} yourself, or it trades on the old terms"

@@ -9,6 +9,7 @@ from cli.local.demo.derivatives import mid_month
 from exchange.feeds.refdata.directory import Directory
 from exchange.node_api.policies.approval_sentences import sentence
 from exchange.rpc.catalogue import all_rpcs, request_for
+from exchange.services.clearing.assets import ex_date_holds
 from tests.exchange.services.audit.rig import exctl
 from tests.service_rig import refusal, venue
 from tests.shard_rig import sharded
@@ -178,6 +179,20 @@ async def test_a_dividend_waits_and_outlasts_a_restart_of_clearing(v):
     cancel = request_for("CancelCorporateAction", action_id=action.id)
     assert await refusal(v.one.call(cancel)) == "APPROVAL_REQUIRED"
     assert "the cash dividend on ABC (2)" in await exctl(v, "approval", "list")
+
+
+@pytest.mark.slow
+async def test_the_warning_of_an_approved_request_is_its_result(v, monkeypatch):
+    monkeypatch.setattr(ex_date_holds, "is_unconfirmed", lambda *_, **__: True)
+    await v.start_services("clearing", config={"data_dir": "more"})
+    action = {"symbol": "ABC", "kind": "split", "ratio": "2:1", "ex_date": str(mid_month(1).date())}
+    key = await held(v, v.one.call(request_for("AnnounceCorporateAction", action=action)))
+    await v.two.decide_approval(key, approve=True)
+
+    async def is_shown():
+        return "halt ABC yourself" in await exctl(v, "approval", "list", "--all")
+
+    await eventually(is_shown)
 
 
 async def test_the_mirrors_copy_of_an_approved_change_does_not_wait(tmp_path):
