@@ -185,7 +185,7 @@ def init_command(
         elif release:
             write_values(new, release, edition, public, s3, layout=chosen)
         else:
-            if is_production and edition:
+            if edition:
                 record_edition(new, edition)
             setup.write(new, nodes, deployment, f"lockstep-{root.name}" if venue else "lockstep")
             _check_ports(new, venue, setup.hosts, is_production)
