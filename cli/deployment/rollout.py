@@ -140,7 +140,8 @@ class Rollout:
                 self._watch.await_all_copies(len(self._deployment.services))
             self._make_first_backups()
         for host, plans in self._unconfirmed:
-            host.await_started(plans)
+            if host in self._hosts:
+                host.await_started(plans)
         self._report_exceptions()
 
     def _job(self) -> str:
