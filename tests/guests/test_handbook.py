@@ -120,8 +120,8 @@ def test_a_nodes_data_is_bad(reader):
 
 
 def test_a_disk_is_full(site, reader):
-    site.shell("fallocate -l $(df -B1 --output=avail /var/lib/lockstep | tail -1) "
-               "/var/lib/lockstep/export.csv", "a")  # fmt: skip
+    filling = site.shell("cat /dev/zero >/var/lib/lockstep/export.csv", "a", check=False)
+    assert "No space left on device" in filling.stderr
     output = reader.follow("full-disk")
     assert "archived  0 entries" not in output
 
