@@ -168,7 +168,7 @@ def test_renew_too_late(site, reader):
     assert "its certificate has expired" in reader.run(look)
     reader.follow("renew", "Steps", [2])
     assert reader.run(repair).endswith("done; see `exctl doctor`\n")
-    site.wait_healthy(but="since the whole venue")
+    poll(lambda: reader.run("exctl funding stops").startswith("target"))
     if ":start" in reader.run("exctl funding stops"):
         reader.follow("alerts", "After a power cut")
     reader.follow("renew", "Check")
