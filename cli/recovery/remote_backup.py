@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import shutil
+import time
 from collections.abc import AsyncIterator, Iterator, Sequence
 from functools import partial
 from itertools import groupby
@@ -37,6 +38,7 @@ STATELESS: Final = frozenset({AGENT, "web", "marketdata", "mirror", "shards"})
 
 ONE_COPY: Final = "a backup holds one directory of each service"
 
+RETRY_S: Final = 0.2
 SILENCE_S: Final = 6 * 3600
 """Longest wait for the next part. A node sends nothing until it has made its whole backup."""
 
@@ -67,12 +69,22 @@ class RemoteBackup(NamedTuple):
         return self.writer.finish(floors, single=next(iter(views.values())).register is None)
 
     def _views(self) -> dict[str, ClusterView]:
-        views = self.app.drive(lambda: ask_shards(self.app.connection))
+        views = self.app.drive(self._await_primaries)
         for name, view in views.items():
             if not view.leading:
                 what = f"shard {name}" if name else self.app.connection.endpoints
                 raise BackupError(f"{what} has no primary; see `exctl status`. No backup was made")
         return views
+
+    async def _await_primaries(self) -> dict[str, ClusterView]:
+        """Wait, up to the timeout, through a failover or a lapse of a busy primary's lease."""
+        deadline = time.monotonic() + self.app.connection.timeout_s
+        while True:
+            views = await ask_shards(self.app.connection)
+            is_electing = any(view.answers and not view.leading for view in views.values())
+            if not is_electing or time.monotonic() > deadline:
+                return views
+            await asyncio.sleep(RETRY_S)
 
     def _numbers(self, views: dict[str, ClusterView]) -> dict[str, int]:
         if "" in views:

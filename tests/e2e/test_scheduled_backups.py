@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 import tomli_w
 
+from cli.recovery import remote_backup
 from exchange.files.hosts import this_host
 from exchange.node.backup.attempts import remove_abandoned, writing_dated
 from exchange.node.backup.create import UNFINISHED, new_directory
@@ -23,6 +24,7 @@ from exchange.node.backup.layout import BackupError
 from exchange.node.backup.location import DATED, dated_entries, reading, writing
 from exchange.node.backup.venue_layout import MANIFEST, VenueBackup
 from exchange.rpc.access.sealed_secrets import create_key_file
+from tests.cli.conftest import Exctl
 from tests.conformance.postgres import postgres
 from tests.conformance.seaweed import seaweed
 from tests.e2e.test_venue_backup import in_thread
@@ -49,6 +51,22 @@ def scheduled(v, host, place):
 def place(request, tmp_path):
     with seaweed(tmp_path / "s3") if request.param == "bucket" else nullcontext() as s3:
         yield f"s3://{s3.bucket}/backups" if s3 else str(tmp_path / "backups")
+
+
+async def test_a_backup_waits_for_a_primary_whose_lease_has_lapsed(tmp_path, monkeypatch):
+    lapses, ask = [], remote_backup.ask_shards
+
+    async def with_lapses(connection):
+        views = await ask(connection)
+        lapses.append(len(lapses) % 2 == 0)
+        views[""].answers[0].nodes[0].may_serve = not lapses[-1]
+        return views
+
+    monkeypatch.setattr(remote_backup, "ask_shards", with_lapses)
+    async with venue(tmp_path) as v:
+        await asyncio.to_thread(Exctl(v.endpoint), "venue", "backup", str(tmp_path / "backup"))
+    assert lapses == [True, False] * 2
+    assert (tmp_path / "backup" / MANIFEST).exists()
 
 
 @pytest.mark.conformance
