@@ -59,14 +59,16 @@ FLAGS = (
     "-D_GLIBCXX_ASSERTIONS",
 )
 INPUT_BYTES_MAX = 1 << 14
+COMPILERS = [f"clang++-{version}" for version in range(30, 15, -1)]
+"""Before 16, clang cannot compile libstdc++'s views, or capture a structured binding."""
 
 
 def main(arguments: list[str] | None = None) -> int:
     """Build and run; the exit status."""
     options = _parse(arguments)
-    compiler = shutil.which("clang++")
+    compiler = os.environ.get("CLANG") or next(filter(None, map(shutil.which, COMPILERS)), None)
     if compiler is None:
-        print("make fuzz-native needs clang with libFuzzer: apt install clang libclang-rt-14-dev")
+        print("make fuzz-native needs clang 16 or newer: apt install clang-16 libclang-rt-16-dev")
         return 2
     programs = {target: build(compiler, target) for target in options.targets or SOURCE}
     if options.build_only:
