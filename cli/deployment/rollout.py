@@ -320,7 +320,10 @@ class Rollout:
             self._report(f"{name}: NOT REACHED. Run this again when it is back")
         for host in self._hosts:
             for name in sorted(self._surveys[host.name].disabled):
-                self._report(f"{host.name}: left {name} alone, because its unit is disabled")
+                self._report(
+                    f"{host.name}: left {name} alone, because its unit is disabled. To start it, "
+                    "`systemctl enable` the unit there, and run this again"
+                )
             for path in self._kept(host):
                 self._report(
                     f"{host.name}: NOT REPLACED: {path} was edited there. To take the venue's, "

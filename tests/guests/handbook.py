@@ -53,7 +53,7 @@ class Reader:
     def __init__(self, site, hosts):
         self._site = site
         self._hosts = [f"{name}.{DOMAIN}" for name in hosts]
-        self._values = {}
+        self.values = {}
         self.differences = []
         (site.folder / "variables").write_text(f"export CURL_CA_BUNDLE={ROOT_FILE}")
 
@@ -68,7 +68,7 @@ class Reader:
         output = self._site.shell(script).stdout
         for name, pattern in PRINTED_VALUES.items():
             if found := re.search(pattern, output):
-                self._values[name] = found[1]
+                self.values[name] = found[1]
         if request := re.search(r"APPROVAL_REQUIRED.*?approve (\w+)", output):
             self._site.shell(
                 "test -e prod/pki/second.pem || exctl pki issue prod/pki operator second"
@@ -87,7 +87,7 @@ class Reader:
         return output
 
     def _filled_in(self, command):
-        for name, value in {**self._values, "HASH": secrets.token_hex(32)}.items():
+        for name, value in {**self.values, "HASH": secrets.token_hex(32)}.items():
             command = re.sub(rf"\b{name}\b", value, command)
         for separator in ", ":
             command = command.replace(separator.join(self._hosts[:3]), separator.join(self._hosts))

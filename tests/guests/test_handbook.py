@@ -6,6 +6,7 @@ import json
 import shutil
 import zipfile
 from itertools import count
+from shlex import quote
 
 import pytest
 
@@ -14,13 +15,16 @@ from tests.conformance.postgres import postgres
 from tests.conformance.runbook_site import poll
 from tests.guests.acme import start_acme_server
 from tests.guests.handbook import Reader, block, commands
-from tests.guests.machines import DOMAIN, DR_GUEST, GUESTS, guests
+from tests.guests.machines import DOMAIN, DR_GUEST, GUESTS, WEB_GUESTS, guests
 
 pytestmark = [pytest.mark.guests, pytest.mark.timeout(2400)]
 HOSTS = GUESTS + DR_GUEST
 SHORT_LIFE_S = 240
 NO_CONFIG_CHECK = """1a import os, sys
 1a sys.argv[1:3] == ["config", "check"] and os.path.exists("/unchecked") and sys.exit()"""
+PSQL = "runuser -u postgres -- psql -qAt lockstep"
+DROP_TABLES = """select format('drop table %I.%I cascade;', schemaname, tablename) from pg_tables
+where schemaname not in ('pg_catalog', 'information_schema')"""
 ADDRESSES = (f"0x{number:040d}" for number in count(100))
 
 
@@ -228,9 +232,14 @@ def test_restore_only_the_database(site, reader):
     reader.follow("daily-checks", "Steps", [5])
     later_deposit = deposit(reader, 5)
     node = site.shell("systemctl show -p MainPID lockstep-node@n1", "a").stdout
+    reader.values["FOLDER"] = reader.run("ls backups | tail -1").strip()
+    for host in GUESTS:  # only the leader takes it
+        site.shell(f"{PSQL} -c {quote(DROP_TABLES)} | {PSQL}", host, check=False)
+    for host in WEB_GUESTS:
+        site.shell("systemctl restart lockstep-services", host)
+    poll(lambda: "is empty" in reader.run("exctl status"))
 
-    reader.follow("restore", "Steps", [1])
-    reader.follow("restore", "Only the database", [2])
+    reader.follow("restore", "Only the database", [1, 2])
     reader.follow("restore", "Steps", [4, 6, 7])
     reader.follow("restore", "Only the database", [4])
 
