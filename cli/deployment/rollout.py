@@ -85,6 +85,7 @@ class Rollout:
         self._all_hosts = {name: RemoteHost(name, own) for name, own in parts.items()}
         self._hosts = [self._all_hosts[name] for name in options.only or parts]
         self._surveys: dict[str, HostSurvey] = {}
+        self._given_up: set[str] = set()
         self._unconfirmed: list[tuple[RemoteHost, Sequence[PartPlan]]] = []
         self._survey()
         database = [self._all_hosts[name] for name in self._deployment.database]
@@ -151,9 +152,14 @@ class Rollout:
         return f"lockstep-{name}" if is_shard else "lockstep"
 
     def _survey(self) -> None:
-        """A host that is not to be changed may be down. A forced run goes on without one."""
+        """A host that is not to be changed may be down. A forced run gives up on one that is.
+
+        That host has then missed steps, so it counts as not reached even if it comes back.
+        """
         self._surveys = {}
         for name, host in self._all_hosts.items():
+            if name in self._given_up:
+                continue
             try:
                 self._surveys[name] = host.survey()
             except OperatorFault:
@@ -162,6 +168,7 @@ class Rollout:
                 if not self._options.is_forced or self._options.only or len(self._hosts) == 1:
                     raise
                 self._hosts.remove(host)
+                self._given_up.add(name)
 
     def _state(self) -> VenueState:
         voters = [node for node in self._nodes if node.kind != "dr"]

@@ -14,12 +14,14 @@ from sqlalchemy import make_url
 
 from cli.deployment import venue_parts
 from cli.deployment.deployment_file import read_deployment
+from cli.deployment.host_plan import HostSurvey
 from cli.deployment.mail_server import MailServer
 from cli.deployment.remote_host import RemoteHost
 from cli.deployment.venue_watch import VenueWatch
 from cli.exchange import main
 from cli.security import pki
 from exchange import __version__
+from exchange.errors import OperatorFault
 from exchange.services.runtime.definition import choose_services
 
 THREE = "--edition 0.5 --hosts a.test,b.test,c.test"
@@ -215,6 +217,25 @@ def test_a_shards_nodes_are_installed_through_a_link_to_the_venues_authority(mon
     assert result.exit_code == 0, result.output
     assert "e.test: starting s2-n2" in result.output
     assert Path("s2/monitoring/prometheus.yml").read_text().count("job_name") == 1
+
+
+def test_a_forced_install_names_a_host_that_it_skipped_even_if_that_host_is_back(monkeypatch):
+    exchange(f"init prod {WHOLE}")
+    surveyed = []
+
+    def survey(host):
+        surveyed.append(host.name)
+        if host.name == "c.test" and surveyed.count("c.test") == 2:
+            raise OperatorFault("c.test: no route to host")
+        return HostSurvey(version=__version__)
+
+    monkeypatch.setattr(RemoteHost, "_ssh", mock.Mock(return_value=""))
+    monkeypatch.setattr(RemoteHost, "survey", survey)
+    result = exchange("install prod --force")
+
+    assert "b.test: starting services" in result.output
+    assert "c.test: starting services" not in result.output
+    assert "c.test: NOT REACHED" in result.output
 
 
 def test_a_shard_gets_the_editions_defaults_although_the_venues_node_folders_were_moved_away():
