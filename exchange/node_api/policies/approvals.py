@@ -262,6 +262,9 @@ class Approvals:
         if message.state == "approved" and is_repeated(held.action):
             message.result = f"{held.requester.name} can now repeat the command"
         elif message.state == "approved" and (host := rpc_named(held.action).host):
-            message.result = f"the {host} service has yet to carry it out"
+            message.result = (
+                f"the {host} service has yet to carry it out; "
+                "`exctl approval list --all` will show the result and any warning"
+            )
         message.create_time.FromSeconds(int(held.created))
         return message

@@ -195,6 +195,20 @@ async def test_the_warning_of_an_approved_request_is_its_result(v, monkeypatch):
     await eventually(is_shown)
 
 
+@pytest.mark.slow
+async def test_the_warning_about_an_approved_funding_asset_is_its_result(v):
+    await v.start_services("funding", config={"data_dir": "more"})
+    terms = {"asset": "USDD", "network": "ETH", "deposits_paused": True}
+    request = request_for("SetFundingAsset", terms=terms)
+    key = await held(v, v.one.call(request))
+    await v.two.decide_approval(key, approve=True)
+
+    async def is_shown():
+        return "warning: no instrument trades USDD" in await exctl(v, "approval", "list", "--all")
+
+    await eventually(is_shown)
+
+
 async def test_the_mirrors_copy_of_an_approved_change_does_not_wait(tmp_path):
     async with sharded(tmp_path, secure=True) as v:
         two = v.client(token=await v.user_token("two", "admin"))
