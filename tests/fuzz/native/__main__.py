@@ -69,6 +69,7 @@ def main(arguments: list[str] | None = None) -> int:
     compiler = os.environ.get("CLANG") or next(filter(None, map(shutil.which, COMPILERS)), None)
     if compiler is None:
         print("make fuzz-native needs clang 16 or newer: apt install clang-16 libclang-rt-16-dev")
+        print("If yours has no version in its name, set CLANG=clang++")
         return 2
     programs = {target: build(compiler, target) for target in options.targets or SOURCE}
     if options.build_only:
