@@ -47,7 +47,10 @@ class InProcessVenue:
         self._data, self._copy = folder / "data", folder / "copy"
         self.clock = clock or VenueClock()
         self._running = AsyncExitStack()
-        own = {"web": {"listen": _ANY_PORT, "read_rate": 10_000}, "fix": {"listen": _ANY_PORT}}
+        own = {
+            "web": {"listen": _ANY_PORT, "read_rate": 10_000},
+            "fix": {"listen": _ANY_PORT, "order_path": "python"},  # it has the faults' hooks
+        }
         services = {name: load_service(name) for name in SERVICES}
         self._plan = make_plan(services, own | {"data_dir": "services"}, self._data)
 

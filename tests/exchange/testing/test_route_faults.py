@@ -114,6 +114,19 @@ def test_the_report_of_a_fix_cancel_is_lost(venue):
     assert venue.keys["alice"].secret not in text
 
 
+def test_a_fix_order_meets_its_fault_after_others_of_its_shape(venue):
+    with fix_session(venue) as (send, receive):
+
+        def answer_to(name):
+            send("D", f"11={name}|55=ETH-USDT|54=1|38=1|40=2|44=2900|60=NOW")
+            return receive(11, 39)
+
+        assert [answer_to(name) for name in "abc"] == ["a 0", "b 0", "c 0"]
+        venue.rate_limit_next()
+
+        assert answer_to("d") == "d 8"
+
+
 def test_the_transcript_is_bounded_and_printable_and_keeps_the_faults(venue):
     bot = Bot(venue)
     assert venue.transcript() == "no request has reached the venue since its reset"
