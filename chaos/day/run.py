@@ -84,6 +84,7 @@ class TradingDayRun(DrillMarket):
         self._copies: dict[str, FixClient] = {}
         self._tapes: list[records.ItchTape] = []
         self._moved: set[str] = set()
+        self._amended: set[int] = set()
         self._forks = 0
         self._disasters: Disasters
 
@@ -191,6 +192,7 @@ class TradingDayRun(DrillMarket):
 
     async def amend(self, bust: TradeSide, correct: TradeSide) -> None:
         operator = self.venue.operator
+        self._amended |= {bust.trade_id, correct.trade_id}
         await operator.bust_trade(bust.trade_id, "drill")
         await operator.correct_trade(correct.trade_id, "drill", price=correct.price + 2, qty=1)
 
@@ -317,12 +319,14 @@ class TradingDayRun(DrillMarket):
         await until("trading goes on", waiting)
 
     async def _amend_trades(self) -> None:
-        """For each member, bust one trade and correct another. A move makes trades final."""
-        taken = set[int]()
+        """For each member, bust one trade and correct another. A move makes trades final.
+
+        It repeats no amendment that a disaster took back, which would then seem to have survived.
+        """
         for trader in self.traders.values():
             own = {x.trade_id: x for x in trader.blotter.fills if x.symbol not in self._moved}
-            if len(free := sorted(own.keys() - taken)) > 1:
-                taken.update(chosen := self._chance.sample(free, 2))
+            if len(free := sorted(own.keys() - self._amended)) > 1:
+                chosen = self._chance.sample(free, 2)
                 await self.amend(*(own[trade_id] for trade_id in chosen))
 
     async def _settle(self) -> None:
