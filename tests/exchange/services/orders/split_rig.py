@@ -120,7 +120,8 @@ class SplitVenue:
     async def compare(self, request, home=HOME):
         """The answer, which must be the same from both stores."""
         expected = await self.answer(SPANNING, request)
-        assert await self.answer(home, request) == expected, f"{type(request).__name__} {request}"
+        found = await self.answer(home, request)
+        assert found == expected, f"{type(request).__name__} {request}: {found}, not {expected}"
         assert "ORDERS_INCOMPLETE" not in expected
         return expected
 
