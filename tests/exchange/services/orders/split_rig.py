@@ -57,8 +57,13 @@ class SplitVenue:
             await eventually(lambda: self._is_listed(name))
 
     async def _is_listed(self, shard):
-        """A report is lost while the process reconnects to a node that has restarted."""
+        """A report is lost while the process reconnects to a node that has restarted.
+
+        The home copy keeps its list for a moment, and until then calls the process that has ended.
+        """
         await self.hosts[shard].shared.link.report()
+        if HOME in self.hosts and (coverage := self.coverage(shard)):
+            coverage.remote.copy._fresh_until = 0  # noqa: SLF001
         listed = await self.rig.shards[shard].admin.services()
         return self.context(shard).state in {one.state for one in listed if one.name == "orders"}
 
