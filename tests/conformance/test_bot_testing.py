@@ -74,6 +74,8 @@ def test_the_tutorial_catches_the_double_order(tmp_path):
     programs = install_wheel(tmp_path)
     (packages,) = tmp_path.glob("env/lib/*/site-packages")
     (packages / "judges.pth").write_text(str(judges))
+    # The borrowed environment lists this plugin, but not where its editable install is.
+    (packages / "plugin.pth").write_text(str(ROOT / "packages/lockstep-testing"))
 
     follow(Shell(tmp_path / "bot", programs), (ROOT / "docs/tutorials/bot-testing.md").read_text())
     follow(Shell(tmp_path / "readme", programs), readme_section("Test a bot"))
