@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
@@ -181,11 +182,12 @@ async def test_staff_reconcile_reverse_and_release_in_the_console(tmp_path):
             await click(page, "Reverse")
             await complete(page, {"Reason, shown to the customer": "recalled"}, "Confirm")
             await expect(rows(page, "Deposits")).to_contain_text("Reversed")
-            await expect(rows(page, "Stopped payouts")).to_have_count(2)
+            # The venue no longer owes the missing money, so only the account's stop remains.
+            await expect(rows(page, "Stopped payouts")).to_have_text([re.compile("alice/ann")])
             await inspect(page, tmp_path / "stops")
-            await click(rows(page, "Stopped payouts").filter(has_text="alice/ann"), "Release")
+            await click(rows(page, "Stopped payouts"), "Release")
             await complete(page, {}, "Confirm")
-            await expect(rows(page, "Stopped payouts")).to_have_count(1)
+            await expect(rows(page, "Stopped payouts")).to_have_count(0)
 
 
 async def release_a_held_list(d, staff):
