@@ -472,6 +472,7 @@ async def test_consumers_catch_up_and_fix_reuses_no_sequence_number(tmp_path, pa
 async def test_a_connection_that_cannot_write_is_replaced(tmp_path, pair):
     async with venue(tmp_path, demo=False, s=keeper(pair.primary)) as v:
         store = v.context("s").stores[0]
+        store.engine.dispose()  # so that both statements get the pool's only connection
         await store.execute(sa.text("SET default_transaction_read_only = on"))
         with pytest.raises(StoreUnavailable, match="read-only"):
             await store.execute(ADD)
