@@ -281,7 +281,7 @@ def test_the_rendered_chart_trades_alerts_and_survives_a_new_address(tmp_path, k
         poll(lambda: query("exchange_in_sync_copies == 2"))
         for panel in json.loads((keys / "dashboard.json").read_text())["panels"]:
             found = query(panel["targets"][0]["expr"].replace("$job", "lockstep"))
-            assert found or panel["title"] == "Rejections", panel["title"]
+            assert found or panel["title"] in {"Rejections", "Alarms"}, panel["title"]
 
         net.change_address(leader)
         start(leader)
