@@ -84,7 +84,8 @@ async def open_the_venue(venue, staff):
         await click(staff, "Add asset")
         await complete(staff, terms | {"Custodian": "manual"}, "Save")
     await click(rows(staff, "Address lists"), "Import")
-    await complete(staff, {"Addresses, separated by spaces": SOLANA_DEPOSITS}, "Confirm")
+    is_fresh = {"None was ever imported or given out": True}
+    await complete(staff, {"Addresses, separated by spaces": SOLANA_DEPOSITS} | is_fresh, "Confirm")
 
 
 async def join_and_deposit(venue, staff, page, asset, amount):
