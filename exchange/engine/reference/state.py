@@ -268,6 +268,13 @@ def is_parked(listing: Listing, order: Order) -> bool:
     return awaits_regular_hours(listing, order, order.terms) and order.ord_type != _PEGGED
 
 
+def joins_halted_call(state: State, listing: Listing, order: Order) -> bool:
+    """Whether an at-the-close order is in the book, although the phase implies that it waits."""
+    is_halted_call = listing.phase != _CLOSING_AUCTION and is_in_closing_call(listing)
+    is_at_the_close = order.time_in_force == _AT_THE_CLOSE
+    return is_at_the_close and is_halted_call and state.rules_version >= RULES_12
+
+
 class State:
     """The matching engine's whole mutable state: books, accounts, sessions and timers.
 

@@ -44,7 +44,7 @@ from exchange.engine.reference.orders.protection import protect_incoming
 from exchange.engine.reference.orders.removal import cancel
 from exchange.engine.reference.orders.stale_orders import drop_unsafe_orders
 from exchange.engine.reference.perpetuals.order_checks import admit_incoming
-from exchange.engine.reference.state import Listing, State, awaits_regular_hours
+from exchange.engine.reference.state import Listing, State, awaits_regular_hours, joins_halted_call
 from exchange.model.enums import CancelReason, OrderFlag, OrdType, Phase, Side, TimeInForce
 from exchange.model.event import Requeued, Restated
 from exchange.model.market.dark import is_dark
@@ -108,6 +108,8 @@ def enter(state: State, out: Emitter, listing: Listing, order: Order) -> None:
     else:
         note_top_order(listing, order)
         state.rest(order)
+        if joins_halted_call(state, listing, order):
+            out.requeued(order)
 
 
 def _await_regular_hours(state: State, out: Emitter, order: Order) -> None:

@@ -57,6 +57,10 @@ def test_a_leg_stays_behind_the_stop_of_its_list_that_was_triggered_at_once():
     compare(21, 600)
 
 
+def test_an_order_for_the_close_is_shown_if_it_arrives_while_the_closing_call_is_halted():
+    compare(15, 540, MovingCourse)
+
+
 @pytest.mark.long
 @pytest.mark.timeout(600)
 def test_many_more_seeds():

@@ -96,6 +96,12 @@ inline bool may_act(State& s, Emitter& out, Listing& l, Order* o) {
   return true;
 }
 
+// Whether an at-the-close order is in the book, although the phase implies that it waits.
+[[gnu::cold]] inline bool joins_halted_call(const State& s, const Listing& l, const Order* o) {
+  bool is_halted_call = l.phase != Phase::CLOSING_AUCTION_ && is_in_closing_call(l);
+  return o->time_in_force == TimeInForce::AT_THE_CLOSE_ && is_halted_call && s.rules_version >= kRules12;
+}
+
 // Lets a live order that stands nowhere act as incoming order, and settles what is left.
 inline void enter(State& s, Emitter& out, Listing& l, Order* o) {
   if (l.has_price_checks && (o->ord_type != OrdType::LIMIT_ || l.needs_price_checks(o->side, o->price) ||
@@ -131,6 +137,8 @@ inline void enter(State& s, Emitter& out, Listing& l, Order* o) {
   if (l.has_matching_rules) [[unlikely]]
     note_top_order(l, o);
   s.rest(o);
+  if (at_the_close && joins_halted_call(s, l, o)) [[unlikely]]
+    out.requeued(o);
 }
 // The same, with a shortcut for a plain day or GTC order that meets nothing.
 [[gnu::always_inline]] inline void enter_or_rest(State& s, Emitter& out, Listing& l, Order* o) {
