@@ -6,12 +6,15 @@ copied to the mount point at the end.
 
 from __future__ import annotations
 
+import errno
 import os
 import secrets
 import shutil
+import signal
 import subprocess
 import uuid
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
@@ -57,8 +60,9 @@ def in_namespaces(directory: Path, members: Sequence[str]) -> Site:
         (directory / SECRETS_KEY_FILE).write_text(secrets.token_hex(32), "ascii")
         for node in nodes:
             node.directory.mkdir(parents=True)
-            mounted.append(node.directory)  # first, because a signal may interrupt the mount
-            _mount(node.directory)
+            with _interrupted_only_afterwards():  # a mount could otherwise end after the clean-up
+                mounted.append(node.directory)
+                _mount(node.directory)
     except BaseException:
         leave()
         raise
@@ -101,10 +105,15 @@ def sweep_disks() -> None:
 
 
 def fill(disk: Path) -> None:
-    """Leave not one byte on a node's disk."""
-    free = shutil.disk_usage(disk).free
-    with (disk / BALLAST).open("ab") as ballast:
-        os.posix_fallocate(ballast.fileno(), 0, free)
+    """Leave not one byte on a node's disk, on which the node may be writing too."""
+    block = bytes(1 << 20)
+    with (disk / BALLAST).open("ab", buffering=0) as ballast:
+        try:
+            while True:
+                ballast.write(block)
+        except OSError as error:
+            if error.errno != errno.ENOSPC:
+                raise
 
 
 def make_room(disk: Path) -> None:
@@ -116,6 +125,18 @@ def _node(directory: Path, network: NamespaceNetwork, name: str, kind: str) -> L
     address = network.addresses[name]
     home = directory / NODES_DIR / name
     return LocalNode(name, kind, f"{address}:{API_PORT}", f"{address}:{PEER_PORT}", home)
+
+
+@contextmanager
+def _interrupted_only_afterwards() -> Iterator[None]:
+    caught: list[int] = []
+    usual = signal.signal(signal.SIGINT, lambda number, _: caught.append(number))
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGINT, usual)
+        if caught:
+            signal.raise_signal(signal.SIGINT)
 
 
 def _mount(place: Path) -> None:
