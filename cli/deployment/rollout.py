@@ -255,6 +255,8 @@ class Rollout:
         return starting
 
     def _move_stores(self, host: RemoteHost) -> None:
+        if host.name not in self._surveys:
+            raise OperatorFault(f"{host.name} has stores to move, and does not answer; try again")
         (plan,) = (plan for plan in self._plans(host) if plan.part.name == SERVICES)
         self._watch.await_database(needs_all=True)
         survey = self._surveys[host.name]
