@@ -39,6 +39,10 @@ async def test_the_figures_of_a_market(tmp_path: Path) -> None:
         assert found["exchange_trades_total"] == node.core.statistics.trades > 0
         assert found["exchange_log_applied_index"] == node.core.applied_index
 
+        node.core.alarms.set("STATE_DIFFERS_n2", "its state differs")
+        series = 'exchange_alarm_severity{alarm="STATE_DIFFERS_n2",severity="critical"}'
+        assert (await scrape(port))[series] == 1
+
 
 async def test_an_arbiter_tells_how_it_is(tmp_path: Path) -> None:
     """Its `metrics_listen` was taken, and nothing answered there."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
+from exchange.engine.build import AUTO, build_engine
 from exchange.model.command import (
     CloseSession,
     Command,
@@ -16,7 +17,10 @@ from exchange.model.command import (
     UpdateInstrument,
 )
 from exchange.model.enums import AssetClass, OrdStatus, Phase, TimeInForce
-from exchange.model.event import Expired, PhaseChanged
+from exchange.model.event import Expired, PhaseChanged, Requeued
+from exchange.model.store.namespaces import POLICIES
+from exchange.model.store.record_store import PutRecord
+from exchange.model.venue.venue_settings import EDITION
 from tests.recorder import ABC, HORIZON_NS, Recorder, buy, sell, tell
 
 BTC = msgspec.structs.replace(ABC, symbol="BTC", asset_class=AssetClass.CRYPTO)
@@ -193,3 +197,17 @@ def test_a_retired_instrument_never_opens(venue: Recorder) -> None:
     assert venue.told(OpenSession(1, "o", "op")) == ["admin_rejected INSTRUMENT_RETIRED ABC"]
     assert venue.told(Halt(1, 0, 0, "h", "op", "x")) == ["admin_rejected INSTRUMENT_RETIRED ABC"]
     assert venue.told(OpenSession(0, "p", "op")) == ["admin_accepted 0", "phase 2 CONTINUOUS"]
+
+
+@pytest.mark.parametrize("kind", ["reference", AUTO])
+def test_an_order_that_joins_a_halted_closing_call_is_requeued(kind):
+    """R11.3: the phase alone would tell a feed that the order waits beside the book."""
+    venue = Recorder(build_engine(kind))
+    venue.open_market(ABC)
+    venue.send(PutRecord(0, POLICIES, EDITION, b'"0.5"', "e", "op"))
+    venue.send(SetPhase(1, Phase.CLOSING_AUCTION, "c", "op"), Halt(1, 0, 0, "h", "op", "x"))
+
+    accepted, *rest = venue.send(buy(1, "a", 10, 900, time_in_force=TimeInForce.AT_THE_CLOSE))
+
+    assert Requeued(1, accepted.order.order_id, 0) in rest
+    assert [level[:2] for level in venue.book()[0]] == [(900, 10)]
