@@ -1,4 +1,4 @@
-"""An event batch as the event index keeps it: in a quarter of its bytes.
+"""An event batch as the event index keeps it: in about a third of its bytes.
 
 Writing events is a fifth of what a follower does, and most of a record stands in the one before of
 its kind too, or is zero. All that is compared, digested or sent is the batch itself; this form is
