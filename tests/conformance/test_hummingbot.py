@@ -16,6 +16,11 @@ pytestmark = [pytest.mark.bots, pytest.mark.timeout(600)]
 
 UNAWAITED = re.compile(r"ERROR Task exception was never retrieved\n.*exception=ConnectionError")
 """The perpetual connector reads two sockets. If both are cut at once, it collects one error."""
+RETRIED = re.compile(
+    r"ERROR .*Retrying.*\n((?!INFO|WARNING|ERROR|CRITICAL).*\n)*"
+    r"aiohttp.*(Connection reset by peer|Server disconnected)"
+)
+"""A socket may reconnect over a pooled connection, before the news that it was cut too."""
 
 
 @pytest.mark.parametrize("mode", ["spot", "ONEWAY", "HEDGE"])
@@ -46,6 +51,5 @@ async def test_a_connector_trades_through_a_disconnect(lockstep_venue, tmp_path,
         venue.disconnect()
         venue.trade(market, "sell", "0.6", 3000)
         assert await asyncio.wait_for(process.wait(), 300) == 0, log.read_text()
-    assert not re.search(r"(?m)^(ERROR|CRITICAL)", UNAWAITED.sub("", log.read_text())), (
-        log.read_text()
-    )
+    unexpected = RETRIED.sub("", UNAWAITED.sub("", log.read_text()))
+    assert not re.search(r"(?m)^(ERROR|CRITICAL)", unexpected), log.read_text()
