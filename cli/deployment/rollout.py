@@ -336,7 +336,7 @@ class Rollout:
             for path in self._kept(host):
                 self._report(
                     f"{host.name}: NOT REPLACED: {path} was edited there. To take the venue's, "
-                    "delete it and run this again"
+                    "move it aside and run this again"
                 )
         for name in self._installed.services if self._installed else ():
             if name not in self._deployment.services:
