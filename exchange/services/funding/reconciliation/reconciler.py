@@ -68,6 +68,7 @@ from exchange.services.funding.reconciliation.verdict import (
     EXPLAINED,
     MATCHED,
     SHORTFALL,
+    SPREADSHEET_DIGITS,
     SURPLUS,
     UNAVAILABLE,
     UNCLEAR,
@@ -540,6 +541,13 @@ class CustodyReconciler:
         row.books = cash_text(ledger_balance)
         row.difference = cash_text(difference)
         row.unexplained = cash_text(verdict.unexplained)
+        rounded_off = difference - sum(flight.amount for flight in verdict.flights)
+        if rounded_off and not verdict.unexplained:
+            _add_note(
+                row,
+                f"it agrees only in its {SPREADSHEET_DIGITS} significant digits; a difference of "
+                f"{cash_text(rounded_off)} is taken as a spreadsheet's rounding",
+            )
         row.in_flight_count = len(verdict.flights)
         for flight in verdict.flights[:SHOWN_MAX]:
             row.in_flight.add(id=flight.id, amount=cash_text(flight.amount))
@@ -660,9 +668,10 @@ class CustodyReconciler:
             row.stop = "the stop has ended" if is_stopped or old.is_accepted else ""
             await ctx.notice(f"the shortfall of {lacked} at custodian {row.custodian} is over")
         if old and may_be_older and (is_covered or row.result == SHORTFALL):
-            row.note = (
+            _add_note(
+                row,
                 f"another statement of {date} had {old.stated} and a shortfall; check that this "
-                "one is the newer"
+                "one is the newer",
             )
         if new != old:
             await ctx.put_record(SHORTFALLS, key, msgspec.json.encode(new))
@@ -676,6 +685,10 @@ def _result_key(row: pb.Reconciliation) -> str:
 def _fees_id(row: pb.Reconciliation) -> str:
     """The id under which a custodian's network fees in an asset are posted to the ledger."""
     return f"{row.custodian}/{row.asset}"
+
+
+def _add_note(row: pb.Reconciliation, note: str) -> None:
+    row.note = f"{row.note}; {note}" if row.note else note
 
 
 def _add_unique(results: dict[str, pb.Reconciliation], row: pb.Reconciliation) -> None:

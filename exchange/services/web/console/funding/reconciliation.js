@@ -36,6 +36,7 @@ const COLUMNS = [
   long("In flight", flights),
   long("Unmatched", unmatchedRows),
   long("Payouts", (row) => row.stop),
+  long("Note", (row) => row.note),
   { title: "Source", value: ({ source, date }) => `${source} ${date}` },
   { title: "Checked (UTC)", value: (row) => row.time && format.minute(row.time) },
 ];

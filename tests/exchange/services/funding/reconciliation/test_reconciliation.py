@@ -244,6 +244,22 @@ async def stated(d, balance, **more):
 
 
 @pytest.mark.slow
+async def test_a_difference_that_counts_as_rounding_is_shown(tmp_path):
+    async with funded(tmp_path, "clearing") as d:
+        await d.report(incoming("a", "20.000437901496399332"))
+        assert "rounding" not in (await stated(d, "20.000437901496399332")).note
+
+        rounded = await stated(d, "20.0004379014963")
+        assert rounded.result == "matched"
+        assert "a difference of -0.000000000000099332 is taken as" in rounded.note
+
+        await d.report(incoming("b", "1", status="pending"))
+        assert (await stated(d, "21.0004379014964")).result == "explained"
+        shown = await exctl(d.v, "funding", "reconciliations")
+        assert "a difference of 0.000000000000000668 is taken as" in shown
+
+
+@pytest.mark.slow
 async def test_one_persons_statement_ends_no_stop_that_needs_two(tmp_path):
     async with funded(tmp_path, "clearing") as d:
         await d.report(incoming("a", "20.000437901496399332"))
