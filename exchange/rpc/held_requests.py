@@ -177,11 +177,6 @@ async def carry_out(
         response = await handler(held.decoded(), call._replace(principal=requester))
     except ClientFault as refusal:
         return replace(held, state="failed", result=f"{refusal.reason}: {refusal.message:.300}")
-    return replace(held, state="done", result=_warning_of(response))
-
-
-def _warning_of(response: object) -> str:
-    """The requester never sees the response, so its warning goes to whoever approved."""
-    _, _, in_summary = str(getattr(response, "summary", "")).partition("warning: ")
-    warning = getattr(response, "warning", "") or in_summary
-    return f"warning: {warning:.600}" if warning else ""
+    # The requester never sees the response, so its warning goes to whoever approved.
+    warning = getattr(response, "warning", "")
+    return replace(held, state="done", result=f"warning: {warning:.600}" if warning else "")

@@ -870,10 +870,12 @@ class AnnounceCorporateActionRequest(_message.Message):
     def __init__(self, request_id: _Optional[str] = ..., action: _Optional[_Union[CorporateAction, _Mapping]] = ...) -> None: ...
 
 class AnnounceCorporateActionResponse(_message.Message):
-    __slots__ = ("summary",)
+    __slots__ = ("summary", "warning")
     SUMMARY_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     summary: str
-    def __init__(self, summary: _Optional[str] = ...) -> None: ...
+    warning: str
+    def __init__(self, summary: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class CancelCorporateActionRequest(_message.Message):
     __slots__ = ("request_id", "action_id")

@@ -135,6 +135,9 @@ class ClearingServicer:
         answer = await self._submit(request, call)
         for one in filter(None, (warning, await self._hold_warning(request.action.symbol.upper()))):
             answer.summary += f"; warning: {one}"
+        # A retry gets the first warnings from the stored summary, which is all that is kept.
+        _, *warnings = answer.summary.split("; warning: ")
+        answer.warning = "; ".join(warnings)
         return answer
 
     async def _hold_warning(self, symbol: str) -> str:
