@@ -25,16 +25,19 @@ STEP_COMMITS = 100
 
 REPORT_S = 1.0
 ALARM_S = 900.0
-ALARM = "its database has lost commits. What follows from the log is recovered; see its notice"
+ALARM = (
+    "its database has lost commits. What follows from the log is recovered; see its notice. "
+    f"After a restore this is expected, and it ends in {ALARM_S / 60:.0f} minutes"
+)
 NOTICES = {
     CommitLoss.WENT_BACK: (
         "its database went back in time, as an older copy or a lagging standby does. What follows "
         "from the log is recovered; repeat other recent changes, and replicate synchronously"
     ),
     CommitLoss.EMPTIED: (
-        "its database {url} is empty, although the service has stored data before. What follows "
-        "from the log is recovered; for the rest, correct {service}.database or restore a backup. "
-        "An SQLite store moves with `exchange service move-stores`"
+        "its database is empty, although the service has stored data before. What follows from "
+        "the log is recovered; for the rest, restore a backup or correct {service}.database, which "
+        "is {url}. An SQLite store moves with `exchange service move-stores`"
     ),
     CommitLoss.REBUILT: "its database {url} was empty, and is rebuilt from the events",
     CommitLoss.TAKEN_OVER: (
