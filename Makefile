@@ -91,7 +91,7 @@ test-full: $(STAMP) ## all tests that need neither root, outside tools nor minut
 test-slow: $(STAMP) ## long repetitions and multi-process runs
 	$(BIN)/python -m pytest -n 3 --dist worksteal -m slow $(ARGS)
 
-check-all: ## every check, for hours; lists what failed or could not run
+check-all: ## every check, for three hours; RESUME=1 leaves out those that have passed
 	@tests/check-all
 
 # Between the first and the latest release, SHORT=1 starts only the venues that were killed.
