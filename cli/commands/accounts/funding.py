@@ -372,7 +372,7 @@ def _show_results(app: App, results: Any, first: Columns[Any]) -> None:
         notes = [f"row {one.row}, {one.amount}: {one.reason}" for one in row.unmatched]
         if more := row.unmatched_count - len(row.unmatched):
             notes.append(f"{more} more transactions match nothing")
-        if row.in_flight:  # They have taken the note's place in the table.
+        if row.in_flight:  # The details column shows these payments instead of the note.
             notes.append(row.note)
         for note in filter(None, [*notes, row.stop]):
             app.output.note(f"{row.asset} at {row.custodian}: {note}")

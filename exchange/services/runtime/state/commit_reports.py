@@ -27,7 +27,7 @@ REPORT_S = 1.0
 ALARM_S = 900.0
 ALARM = (
     "its database has lost commits. What follows from the log is recovered; see its notice. "
-    f"After a restore this is expected, and it ends in {ALARM_S / 60:.0f} minutes"
+    f"This is expected after a restore. The alarm ends {ALARM_S / 60:.0f} minutes after it began"
 )
 NOTICES = {
     CommitLoss.WENT_BACK: (
