@@ -82,8 +82,20 @@ class LogTable:
         self._db = env.database(DATABASE)
         self._committed: int | None = None  # loaded lazily
         self.damaged: set[int] = set()
-        with env.read() as txn:
-            self._base = read_base(env, txn)
+        while True:
+            try:
+                self._load_and_check_tail()
+            except EntryNotFoundError:
+                first_index = self.first_index
+                self.look_again()
+                if self.first_index == first_index:  # otherwise the node has just pruned the log
+                    raise
+            else:
+                return
+
+    def _load_and_check_tail(self) -> None:
+        with self._env.read() as txn:
+            self._base = read_base(self._env, txn)
             self._last_index = self._read_last_index(txn)
             start = max(self.first_index, self._last_index - TAIL_ENTRIES_CHECKED + 1)
             for index in range(start - 1, self._last_index):

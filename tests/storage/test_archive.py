@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from itertools import count
 from pathlib import Path
 from unittest import mock
 
@@ -249,6 +250,27 @@ def test_stale_reader_reports_pruned_entries_as_not_found(data: DataDirectory) -
     with pytest.raises(EntryNotFoundError):
         events.read_from(7, 100)
     assert journal.read(21) == b"entry   21"
+
+
+@pytest.mark.parametrize("before", [21, 51])
+@pytest.mark.parametrize("earlier_reads", range(3))
+def test_a_reader_opens_the_log_whenever_the_node_prunes(data, before, earlier_reads):
+    fill(data, 1, 50)
+    list(prune(data, 5))
+    data.journal.settle()
+    log, _ = data._envs  # noqa: SLF001
+    read, reads = log.read, count()
+
+    def read_beside_a_node():
+        if next(reads) == earlier_reads:
+            list(prune(data, before))
+        return read()
+
+    with mock.patch.object(log, "read", read_beside_a_node):
+        reader = LogTable(log)
+
+    assert data.journal.first_index > 5
+    assert [index for index, _ in scan_all(reader, data.archive_path, 1, 51)] == [*range(1, 51)]
 
 
 def test_an_archive_that_cannot_be_written_removes_nothing(data: DataDirectory) -> None:
