@@ -122,9 +122,10 @@ async def test_without_s3_the_log_can_be_replayed_and_restored_from_its_start(tm
 async def test_the_alarm_says_what_is_in_the_way_and_outlasts_a_restart(tmp_path, monkeypatch):
     async with old_venue(tmp_path) as cluster:
         await grow_old(cluster)
-        oldest = {}
+        oldest, ends = {}, []
         for name in "n2", "n3":
             _, last, path = archived(Path(cluster.data(name).config.data_dir, "archive"))[0]
+            ends.append(last)  # they differ if an entry came between the nodes' snapshots
             oldest[path] = path.read_bytes()
             path.write_bytes(oldest[path][:-1])
 
@@ -138,7 +139,7 @@ async def test_the_alarm_says_what_is_in_the_way_and_outlasts_a_restart(tmp_path
             await alarm_says("grow that disk")
         await cluster.stop("n1")
         await cluster.start("n1")
-        await alarm_says(f"lacks entries 1 to {last}, and cannot copy from n2: ")
+        await alarm_says(f"lacks entries 1 to {min(ends)}, and cannot copy from n2: ")
         path.write_bytes(oldest[path])
         await cluster.until(lambda: not cluster.data("n1").core.alarms.texts, "no alarm")
         assert archived(Path(cluster.data("n1").config.data_dir, "archive"))[0][0] == 1
