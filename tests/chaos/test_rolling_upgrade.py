@@ -21,6 +21,8 @@ from tests.released_build import RELEASES, released_serve
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 WAIT_S = 60
+RACING_RELEASES = ("0.1.0", "0.2.0", "0.3.0")
+"""Their primary can raise its epoch before its successor takes over, and then keeps the lead."""
 
 
 def has_older_rules(release):
@@ -36,14 +38,18 @@ async def restart(cluster, name, serve):
 
 
 async def lead_from(cluster, name):
-    """A node that has just started can be in sync before it has checked its clock."""
+    """Transfer the lead, and repeat where the answer tells an operator to."""
     deadline = time.monotonic() + WAIT_S
     while (view := await cluster.wait_whole()).primary != name:
         try:
             async with cluster.operator(WAIT_S) as operator:
                 await operator.transfer_primary(name, reason="upgrade")
         except ClientError as error:
-            if "has not been compared" not in str(error) or time.monotonic() > deadline:
+            # A node that has just started can be in sync before it has checked its clock.
+            is_early = "has not been compared" in str(error)
+            can_race = view.nodes[view.primary].version in RACING_RELEASES
+            lost_race = can_race and "did not take over in time" in str(error)
+            if not (is_early or lost_race) or time.monotonic() > deadline:
                 raise
             continue
         await cluster.wait_primary(above=view.epoch)
