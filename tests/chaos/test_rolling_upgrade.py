@@ -38,7 +38,7 @@ async def restart(cluster, name, serve):
 
 
 async def lead_from(cluster, name):
-    """Transfer the lead, and repeat where the answer tells an operator to."""
+    """Transfer the lead, and repeat after a failure that is known to be temporary."""
     deadline = time.monotonic() + WAIT_S
     while (view := await cluster.wait_whole()).primary != name:
         try:
