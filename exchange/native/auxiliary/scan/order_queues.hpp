@@ -52,7 +52,7 @@ class OrderQueues {
       seq_ = static_cast<int64_t>(r.seq);
       ts_ns_ = static_cast<int64_t>(batch.ts_ns());
       auto as = [&](auto event) {
-        if (!batch.read(r, event)) return false;
+        if (!batch.read(r, event) || has_negative_qty(event)) return false;
         on(event);
         return true;
       };
@@ -127,6 +127,15 @@ class OrderQueues {
     std::vector<QueuedOrder> preserved;
   };
 
+  // Only a damaged batch has a negative quantity, which could overflow the subtractions below.
+  static bool has_negative_qty(const Trade& e) { return e.qty < 0 || e.buy.leaves_qty < 0 || e.sell.leaves_qty < 0; }
+  static bool has_negative_qty(const Requeued& e) { return e.shown_qty < 0; }
+  static bool has_negative_qty(const TermsChanged& e) { return e.terms.display_qty < 0; }
+  static bool has_negative_qty(const TradeBusted& e) { return e.qty < 0; }
+  static bool has_negative_qty(const TradeCorrected& e) { return e.qty < 0 || e.former_qty < 0; }
+  static bool has_negative_qty(const PhaseChanged&) { return false; }
+  static bool has_negative_qty(const auto& e) { return e.order.leaves_qty < 0; }
+
   // Storage that holds no order has the id 0.
   void before_change(const QueuedOrder& order) {
     if (copy_ && copy_->changed.insert(&order).second && order.order_id) copy_->preserved.push_back(order);
@@ -193,12 +202,12 @@ class OrderQueues {
   }
   void on(const Trade& e) {
     bool is_cross = !e.aggressor && !(e.buy.flags & OrderFlag::DARK_BOOK_);
-    int64_t displayed = fill(e, e.buy);
-    displayed += fill(e, e.sell);
+    int64_t undisplayed = e.qty - fill(e, e.buy);
+    undisplayed -= fill(e, e.sell);
     if (is_cross)
       print(BookChange::kCross, e, e.qty);
-    else if (displayed < e.qty)
-      print(BookChange::kPrint, e, e.qty - displayed);
+    else if (undisplayed > 0)
+      print(BookChange::kPrint, e, undisplayed);
   }
   void on(const TradeBusted& e) { print(BookChange::kBust, e, e.qty); }
   void on(const TradeCorrected& e) {

@@ -32,7 +32,7 @@ inline Ref position(OrderQueues& self, uint64_t order_id) {
     book.orders.each([&](const QueuedOrder& o) {
       if (o.reference && o.reference < own.reference && o.side == own.side && o.price == own.price) {
         ++place;
-        ahead += o.shown;
+        if (__builtin_add_overflow(ahead, o.shown, &ahead)) ahead = INT64_MAX;
       }
     });
     return packed(std::vector{instrument_id, own.account_id, own.reference, own.price, own.shown, place, ahead});
