@@ -17,10 +17,12 @@ import pytest
 import tomli_w
 
 from cli.local.ports import free_node_ports
+from exchange.services.identity.sign_in.links import HOURLY_PER_RECIPIENT
 from exchange.tcp_relay import TcpRelay
 from tests.conformance.postgres import postgres
 from tests.customer_rig import PASSWORD, enrolled
 from tests.exchange.services.fix.rig import Trader
+from tests.exchange.services.identity.public_rig import EMAIL, OTHER, public_venue
 from tests.service_rig import venue
 from tests.waiting import eventually
 from tests.web_rig import Http
@@ -161,6 +163,36 @@ async def test_orders_go_on_without_the_database(tmp_path, outage):
             relay.resume()
             await_standby("")
             await eventually(lambda: is_serving(rig), every=0.5)
+
+
+@pytest.mark.parametrize(
+    ("path", "address", "subject"),
+    [("/auth/sign-up", OTHER, "Finish opening"), ("/auth/reset/begin", EMAIL, "Reset")],
+)
+async def test_a_request_for_a_link_is_refused_without_the_database(
+    tmp_path, path, address, subject
+):
+    async def status_of_request():
+        async with v.guest.session.post(f"/api/v1{path}", json={"email": address}) as response:
+            return response.status
+
+    async def is_accepted():
+        return await status_of_request() == 200
+
+    with postgres() as url:
+        server = f"127.0.0.1:{urlsplit(url).port}"
+        (port,) = free_node_ports(1)
+        relay = TcpRelay(server)
+        await relay.listen(port)
+        async with public_venue(tmp_path, database=url.replace(server, relay.address)) as v:
+            v.cleanup.push_async_callback(relay.close)
+            await relay.close()
+            for _ in range(HOURLY_PER_RECIPIENT + 1):
+                assert await status_of_request() == 503
+            await relay.listen(port)
+            await eventually(is_accepted, every=0.5)
+            assert await v.mail.link(address, subject)
+            v.host.runners["identity"].error = None  # the outage may have restarted it
 
 
 async def test_calls_leave_a_silent_host_for_its_standby(tmp_path):

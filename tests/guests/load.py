@@ -32,6 +32,8 @@ FIRST_SOURCE, SOURCES = 100, 40
 """The venue mails 20 links an hour for one address, so customers come from several."""
 PAYOUTS_PER_ADDRESS = 8
 """An allow-list holds 100 addresses."""
+ASK_AGAIN_S = 90
+"""A sign-up's mail is queued after the answer, so a host that dies in between drops it."""
 
 
 def acknowledge(kind):
@@ -108,7 +110,11 @@ class Load:
         source = f"{self.subnet}.{FIRST_SOURCE + number % SOURCES}"
         rest, address = Rest(source=source), f"customer{number}@venue.test"
         await rest.post("/auth/sign-up", email=address)
-        await wait_for(lambda: self.mailbox.matching(address))
+        ask_again_at = time.time() + ASK_AGAIN_S
+        await wait_for(lambda: self.mailbox.matching(address) or time.time() > ask_again_at)
+        if not self.mailbox.matching(address):
+            await rest.post("/auth/sign-up", email=address)
+            await wait_for(lambda: self.mailbox.matching(address))
         mails = self.mailbox.matching(address)
         invitation = re.search(r"#invitation=(\S+)", mails[-1].get_content())[1]
         terms = (await rest.call("GET", "/brand"))["termsVersion"]

@@ -70,8 +70,13 @@ class MailLinks:
             raise invalid("email", "must be one address, such as name@example.com")
         return email
 
-    def request(self, purpose: str, email: str, user: str = "", uid: str = "") -> None:
-        """Send a link in the background, so that timing does not show who has an account."""
+    async def request(self, purpose: str, email: str, user: str = "", uid: str = "") -> None:
+        """Send a link in the background, so that timing does not show who has an account.
+
+        Raises StoreUnavailable if the database is down, so that the caller is not promised a mail
+        that would be lost. Such a request does not count against the limits.
+        """
+        await self._store.rows(sa.select(1))
         self._throttle.count(
             {
                 (purpose, email): HOURLY_PER_RECIPIENT,
