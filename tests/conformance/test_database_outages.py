@@ -184,12 +184,13 @@ async def test_a_request_for_a_link_is_refused_without_the_database(
         (port,) = free_node_ports(1)
         relay = TcpRelay(server)
         await relay.listen(port)
-        async with public_venue(tmp_path, database=url.replace(server, relay.address)) as v:
+        database = url.replace(server, relay.address) + "?connect_timeout=2"
+        async with public_venue(tmp_path, database=database) as v:
             v.cleanup.push_async_callback(relay.close)
-            await relay.close()
-            for _ in range(HOURLY_PER_RECIPIENT + 1):
-                assert await status_of_request() == 503
-            await relay.listen(port)
+            relay.pause()  # the service notices a silent database only after a timeout
+            statuses = [status_of_request() for _ in range(HOURLY_PER_RECIPIENT + 1)]
+            assert set(await asyncio.gather(*statuses)) == {503}
+            relay.resume()
             await eventually(is_accepted, every=0.5)
             assert await v.mail.link(address, subject)
             v.host.runners["identity"].error = None  # the outage may have restarted it
