@@ -70,13 +70,18 @@ class MailLinks:
             raise invalid("email", "must be one address, such as name@example.com")
         return email
 
-    async def request(self, purpose: str, email: str, user: str = "", uid: str = "") -> None:
-        """Send a link in the background, so that timing does not show who has an account.
+    async def request_or_refuse(
+        self, purpose: str, email: str, user: str = "", uid: str = ""
+    ) -> None:
+        """As `request`, but raises StoreUnavailable if the database is down.
 
-        Raises StoreUnavailable if the database is down, so that the caller is not promised a mail
-        that would be lost. Such a request does not count against the limits.
+        The caller is then not promised a mail that would be lost, and the limits do not count it.
         """
         await self._store.rows(sa.select(1))
+        self.request(purpose, email, user, uid)
+
+    def request(self, purpose: str, email: str, user: str = "", uid: str = "") -> None:
+        """Send a link in the background, so that timing does not show who has an account."""
         self._throttle.count(
             {
                 (purpose, email): HOURLY_PER_RECIPIENT,
