@@ -9,6 +9,7 @@ import sqlite3
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from dataclasses import replace
+from functools import partial
 
 import psycopg
 import pytest
@@ -101,7 +102,10 @@ async def test_an_older_copy_of_a_store_is_noticed_once(tmp_path, monkeypatch, w
         await v.context("s").stores[0].execute(ADD)
         assert v.host.runners["s"].status().healthy
         if witness == "log":
-            await eventually(lambda: v.context("s").records.count(COMMITS))
+            # An earlier report can have a count from before the write.
+            written = v.context("s").stores[0].commits.original
+            reports = partial(commit_reports.reported_counts, v.context("s").records, "s")
+            await eventually(lambda: any(one.commits >= written for one in reports().values()))
             (tmp_path / "services/s.commits").unlink()
         await v.stop("s")
         shutil.copy(tmp_path / "old", store)
