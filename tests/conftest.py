@@ -24,7 +24,7 @@ from hypothesis import HealthCheck, settings
 from tests.clock import Clock
 from tests.effort import THOROUGH, often
 
-pytest_plugins = ["tests.cpu_budget", "tests.empty_stores", "tests.tiers"]
+pytest_plugins = ["tests.cpu_budget", "tests.deadline", "tests.empty_stores", "tests.tiers"]
 
 SEED = pytest.StashKey[int]()
 COLLECT_AFTER = (20_000, 5, 100)

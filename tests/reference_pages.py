@@ -21,6 +21,7 @@ from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.settings import Settings
 from tests.manual.alarm_pages import alarms_page, monitoring_page
 from tests.manual.api_pages import grpc_page, python_page, rest_page
+from tests.promises import promises_page
 from tests.tidy_source import ROOT
 
 PROGRAMS = {"exchange": exchange.main, "exctl": exctl.main}
@@ -188,6 +189,7 @@ def records_page():
 
 PAGES = {
     "../deploy/monitoring/alerts.yaml": rules_yaml,
+    "internals/promises.md": promises_page,
     "reference/monitoring.md": monitoring_page,
     "reference/alarms.md": alarms_page,
     "reference/cli.md": cli_page,

@@ -101,6 +101,7 @@ def test_every_http_route_has_a_rule():
     assert {path for _, path in served if not path.startswith("/console/")} == SELF_CHECKING
 
 
+@pytest.mark.promise("venue/security.md", "A call without a rule is denied")
 async def test_an_rpc_without_a_rule_is_refused(tmp_path, monkeypatch):
     monkeypatch.setattr(rpc_named("GetCaller"), "rules", Rules())
     async with venue(tmp_path, demo=False) as v:
@@ -116,6 +117,7 @@ async def grpc_code(channel, method, token):
     return (await call.code()).name
 
 
+@pytest.mark.promise("venue/security.md", "Each role has only its permissions")
 @pytest.mark.slow
 async def test_every_role_on_every_rpc(tmp_path):
     names = [name for name in service_names() if load_service(name).default] + [

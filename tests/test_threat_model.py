@@ -46,6 +46,7 @@ def keys(tmp_path):
     return tmp_path / "pki"
 
 
+@pytest.mark.promise("venue/security.md", "A service beyond loopback needs TLS and authentication")
 def test_a_service_beyond_loopback_needs_tls_and_authentication(keys):
     listener = "web.listen", "192.0.2.1:8443"  # only checked, never bound
     with_tls = Settings(tls=load_config(keys.parent / "node.toml").tls)
@@ -55,6 +56,7 @@ def test_a_service_beyond_loopback_needs_tls_and_authentication(keys):
     assert checked_address(*listener, with_tls, is_open=False) == ("192.0.2.1", 8443)
 
 
+@pytest.mark.promise("venue/security.md", "A caller's certificate is no server's")
 @pytest.mark.parametrize("role", [pki.OPERATOR, pki.MEMBER])
 def test_a_callers_certificate_is_no_servers(keys, role):
     pki.issue(keys, role, "localhost")
@@ -64,6 +66,7 @@ def test_a_callers_certificate_is_no_servers(keys, role):
         shake_hands(server, ssl.create_default_context(cafile=keys / "ca.pem"), "localhost")
 
 
+@pytest.mark.promise("venue/security.md", "gRPC uses X25519MLKEM768")
 async def test_the_python_client_and_a_node_agree_on_a_post_quantum_key(keys):
     from_node = bytearray()
 
@@ -81,6 +84,7 @@ async def test_the_python_client_and_a_node_agree_on_a_post_quantum_key(keys):
     assert HYBRID_KEY_SHARE in from_node
 
 
+@pytest.mark.promise("venue/security.md", "gRPC can refuse TLS 1.2")
 @pytest.mark.slow
 async def test_the_documented_cipher_setting_refuses_tls_1_2_on_grpc(keys, monkeypatch):
     monkeypatch.setenv("GRPC_SSL_CIPHER_SUITES", "PSK-AES256-CBC-SHA")
@@ -90,6 +94,9 @@ async def test_the_documented_cipher_setting_refuses_tls_1_2_on_grpc(keys, monke
         assert await handshake(endpoint, keys, ssl.TLSVersion.TLSv1_2) == "refused"
 
 
+@pytest.mark.promise(
+    "venue/security.md", "Argon2id, no cookies, no password or profile readable on disk"
+)
 @pytest.mark.slow
 async def test_a_sign_in_sets_no_cookie_and_leaves_nothing_readable_on_disk(tmp_path):
     async with public_venue(tmp_path) as v:
@@ -104,6 +111,7 @@ async def test_a_sign_in_sets_no_cookie_and_leaves_nothing_readable_on_disk(tmp_
     assert holding(tmp_path, login.totp_secret) == []
 
 
+@pytest.mark.promise("venue/security.md", "A withdrawal needs a code")
 @pytest.mark.slow
 async def test_a_withdrawal_needs_a_code_of_the_authenticator(tmp_path):
     async with public_venue(tmp_path) as v:

@@ -89,11 +89,3 @@ def test_the_guides_leave_older_versions_to_the_compatibility_page():
     pages = [ROOT / "README.md", RULEBOOK, *guides]
 
     assert [(x.name, hit) for x in pages for hit in older.findall(x.read_text("utf-8"))] == []
-
-
-def test_each_promise_names_a_test_that_exists():
-    page = (ROOT / "docs/internals/promises.md").read_text("utf-8")
-    named = re.findall(r"`(tests/[\w/]+\.py)::(\w+)`", page)
-
-    assert len(named) == page.count("::") > 0
-    assert [name for path, name in named if f"def {name}(" not in (ROOT / path).read_text()] == []

@@ -1,21 +1,24 @@
-"""The tiers divide the tests without losing one, and the quick tier covers every service."""
+"""The tiers divide the tests without losing one, and CI runs those that it must."""
 
 from __future__ import annotations
 
 import os
 import random
 import re
+import shutil
 import subprocess
 import sys
+from itertools import chain
 
 import pytest
 import tomli_w
 
 from exchange.services.runtime.definition import service_names
+from tests.git_history import commit
 from tests.tidy_source import ROOT
-from tests.tiers import QuickTier
+from tests.tiers import Tiers, files_of_areas, list_test_files
 
-QUICK = QuickTier(ROOT / "tests")
+RULES = Tiers(ROOT / "tests")
 FOLDERS = ("cli", "services", "services/clearing", "services/fix")
 FILES = [f"{folder}/test_{name}.py" for folder in FOLDERS for name in ("fix_orders", "prefixes")]
 TESTS = {f"{file}::test_{name}" for file in FILES for name in ("plain", "cases[1]", "cases[2]")}
@@ -27,17 +30,44 @@ def test_cases(case): pass
 @pytest.mark.slow
 def test_slow(): pass
 """
+OPT_IN_MODULE = """
+import pytest
+pytestmark = pytest.mark.slow
+def test_other(): pass
+@pytest.mark.promise("README.md", "It holds")
+@pytest.mark.long
+@pytest.mark.parametrize("case", ["cheap", "costly"])
+def test_promise(case): pass
+@pytest.mark.promise("README.md", "It holds on guests")
+@pytest.mark.guests
+def test_guests(): pass
+@pytest.mark.covers("ccxt")
+@pytest.mark.conformance
+def test_client(): pass
+"""
+MARKERS = ("slow", "long", "guests", "conformance", "covers", "promise")
 
 
-def write_suite(root, quick=(), rest=(), **main_jobs):
+def write_suite(root, quick=(), rest=(), required=(), **main_jobs):
     for file in FILES:
         path = root / "tests" / file
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(MODULE)
-    table = {"quick": quick, "rest": rest, "main_jobs": main_jobs}
+    (root / "tests/test_opt_in.py").write_text(OPT_IN_MODULE)
+    table = {
+        "quick": quick,
+        "rest": rest,
+        "main_jobs": main_jobs,
+        "required": {"areas": [], "paths": [], "except": []} | dict(required),
+        "changes": {"always": ["cli/test_prefixes.py"], "areas": {}},
+    }
     (root / "tests/tiers.toml").write_text(tomli_w.dumps(table))
-    (root / "conftest.py").write_text((ROOT / "tests/tiers.py").read_text())
-    (root / "pytest.ini").write_text("[pytest]\ntestpaths = tests\nmarkers = slow")
+    for plugin in ("tiers.py", "changes.py", "deadline.py"):
+        shutil.copy(ROOT / "tests" / plugin, root / "tests")
+    (root / "tests/__init__.py").touch()
+    (root / "conftest.py").write_text('pytest_plugins = ["tests.tiers", "tests.deadline"]')
+    markers = "\n  ".join(MARKERS)
+    (root / "pytest.ini").write_text(f"[pytest]\ntestpaths = tests\nmarkers = {markers}")
 
 
 def run_pytest(root, *arguments):
@@ -94,8 +124,73 @@ def test_an_unknown_area_is_refused_with_the_known_ones(tmp_path):
     assert "'claering' is not a test area; choose from clearing, cli, fix" in refused.stderr
 
 
+def test_ci_requires_promises_clients_and_what_the_table_lists(tmp_path):
+    required = {"areas": ["clearing"], "paths": ["cli/"], "except": ["costly", "prefixes"]}
+    write_suite(tmp_path, required=required)
+
+    in_ci = passed(tmp_path, "--tier=required")
+    optional = passed(tmp_path, "--tier=optional")
+
+    assert in_ci == {
+        "test_opt_in.py::test_promise[cheap]",
+        "test_opt_in.py::test_client",
+        "cli/test_fix_orders.py::test_slow",
+        "services/clearing/test_fix_orders.py::test_slow",
+        "services/clearing/test_prefixes.py::test_slow",
+    }
+    assert not in_ci & optional
+    assert in_ci | optional == {
+        *(f"{file}::test_slow" for file in FILES),
+        *(
+            f"test_opt_in.py::test_{x}"
+            for x in ("other", "client", "promise[cheap]", "promise[costly]")
+        ),
+    }
+
+
+def test_an_exception_cannot_take_a_promise_out_of_ci(tmp_path):
+    write_suite(tmp_path, required={"except": ["cheap|costly"]})
+
+    refused = run_pytest(tmp_path, "--tier=required")
+
+    assert refused.returncode == pytest.ExitCode.USAGE_ERROR
+    assert "test_opt_in.py::test_promise guards a promise" in refused.stderr
+
+
+def test_a_change_selects_its_area_also_among_given_files(tmp_path):
+    write_suite(tmp_path)
+    (tmp_path / ".gitignore").write_text("__pycache__")
+    base = commit(tmp_path)
+    commit(tmp_path, "exchange/services/clearing/netting.py")
+    arguments = ("--tier=optional", f"--since={base}")
+    chosen = ["cli/test_prefixes.py", *(file for file in FILES if "clearing" in file)]
+
+    assert passed(tmp_path, *arguments) == {f"{file}::test_slow" for file in chosen}
+    given = passed(tmp_path, *arguments, "tests/test_opt_in.py", f"tests/{chosen[1]}")
+    assert given == {f"{chosen[1]}::test_slow"}
+
+
+def test_the_tests_after_the_deadline_are_listed(tmp_path):
+    write_suite(tmp_path)
+    (tmp_path / "tests/test_late.py").write_text(
+        "import time\nfrom tests.deadline import DEADLINE\n"
+        "def test_first(request): request.config.stash[DEADLINE] = time.monotonic()\n"
+        "def test_second(): assert False"
+    )
+
+    done = run_pytest(tmp_path, "--minutes=60", "tests/test_late.py")
+
+    assert "1 passed, 1 skipped" in done.stdout
+    assert "    1 tests/test_late.py\n" in done.stdout
+    assert (tmp_path / "var/not-reached.txt").read_text() == "tests/test_late.py::test_second\n"
+    assert "2 skipped" in run_pytest(tmp_path, "--minutes=0", "tests/test_late.py").stdout
+
+
 def test_every_entry_names_something_that_exists():
-    for entry in QUICK.rules:
+    areas = [*RULES.required["areas"], *chain(*RULES.changes["areas"].values())]
+    assert files_of_areas(",".join(areas), list_test_files(ROOT / "tests"))
+    assert all((ROOT / folder).is_dir() for folder in RULES.changes["areas"])
+    for entry in [*RULES.quick_rules, *RULES.required["paths"], *RULES.changes["always"]]:
         name, _, test = entry.partition("::")
         path = ROOT / "tests" / name
         assert path.exists(), entry
@@ -103,10 +198,10 @@ def test_every_entry_names_something_that_exists():
 
 
 def test_every_service_has_a_main_job():
-    assert set(service_names()) <= QUICK.main_jobs.keys()
+    assert set(service_names()) <= RULES.main_jobs.keys()
 
 
-def test_ci_runs_both_tiers():
+def test_ci_runs_every_tier():
     stages = re.findall(r"^stage (\S+)", (ROOT / ".ci/run").read_text(), re.MULTILINE)
 
-    assert {"test", "test-rest"} <= set(stages)
+    assert {"test", "test-rest", "test-required", "test-optional"} <= set(stages)

@@ -119,6 +119,7 @@ async def keep_the_old_build_out(release, bent):
     await restart(bent.cluster, "dr", SERVE)
 
 
+@pytest.mark.promise("README.md", "Upgrades are rolling")
 @pytest.mark.parametrize("release", RELEASES)
 def test_rolling_upgrade_rollback_and_activation_lose_and_double_nothing(tmp_path, release):
     steps = (upgrade_all_but_n1, roll_n2_back, upgrade_the_rest_and_activate)

@@ -32,6 +32,7 @@ def check_replay(log, rules):
         assert engine.rules_version == rules
 
 
+@pytest.mark.promise("README.md", "The engine is deterministic")
 @pytest.mark.parametrize(
     ("release", "seed"),
     [

@@ -68,6 +68,7 @@ async def test_ccxt_notices_a_gap_in_the_depth_stream(lockstep_venue):
         assert isinstance(watching.exception(), ccxt.ChecksumError)
 
 
+@pytest.mark.promise("README.md", "The bot's test passes with unmodified ccxt")
 @pytest.mark.timeout(900)
 def test_the_tutorial_catches_the_double_order(tmp_path):
     (judges,) = judge_python("ccxt").parents[1].glob("lib/*/site-packages")

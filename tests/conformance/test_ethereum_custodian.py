@@ -96,6 +96,9 @@ async def ann(tmp_path, chain):
         yield made
 
 
+@pytest.mark.promise(
+    "back-office/ethereum.md", "Deposits are swept, payouts arrive, and gas is counted to the wei"
+)
 @pytest.mark.covers("@foundry-rs/anvil")
 async def test_coin_and_token_come_and_go_and_gas_is_accounted_to_the_wei(ann, chain):
     other = await ann.desk.staff("GetDepositAddress", asset="USDT", member="bob")
@@ -110,6 +113,9 @@ async def test_coin_and_token_come_and_go_and_gas_is_accounted_to_the_wei(ann, c
     await ann.check_balances(ETH="8.1", USDT="407.100001")
 
 
+@pytest.mark.promise(
+    "back-office/ethereum.md", "Deposits need confirmations and follow reorganisations"
+)
 async def test_a_deposit_needs_confirmations_and_follows_reorganisations(ann, chain):
     async def shows(state, confirmations=0):
         listed = (await ann.desk.staff("ListDeposits", states=[state])).payments
@@ -140,6 +146,7 @@ async def test_a_deposit_needs_confirmations_and_follows_reorganisations(ann, ch
     await ann.check_balances(ETH="15")
 
 
+@pytest.mark.promise("back-office/ethereum.md", "A lost payout is sent again once")
 async def test_a_payout_that_is_reorganised_away_is_made_again_once(ann, chain):
     height = chain.web3.eth.block_number
     await ann.reaches(await ann.withdraw("2", "ETH"), "completed")
@@ -149,6 +156,9 @@ async def test_a_payout_that_is_reorganised_away_is_made_again_once(ann, chain):
     assert chain.holds("ETH", OUTSIDE) == Decimal("1.9")
 
 
+@pytest.mark.promise(
+    "back-office/ethereum.md", "A stuck payout is replaced under its nonce, and cannot be canceled"
+)
 async def test_a_stuck_payout_is_replaced_under_its_nonce_and_cannot_be_canceled(ann, chain):
     key = await ann.withdraw("2", "ETH")
     (first,) = await eventually(chain.pool)
@@ -163,6 +173,9 @@ async def test_a_stuck_payout_is_replaced_under_its_nonce_and_cannot_be_canceled
     await ann.check_balances(ETH="8.1")
 
 
+@pytest.mark.promise(
+    "back-office/ethereum.md", "No kill pays twice; an outdated database does not start"
+)
 async def test_kills_during_payouts_pay_each_once(ann, chain):
     for meanwhile in (chain.mine, chain.pool, lambda: chain.rpc("anvil_dropAllTransactions")):
         key = await ann.withdraw("1.1", "ETH")
@@ -181,6 +194,9 @@ async def test_kills_during_payouts_pay_each_once(ann, chain):
     assert "has sent 3 transactions, and the database knows 0" in chain.log()
 
 
+@pytest.mark.promise(
+    "back-office/ethereum.md", "Contracts can deposit, and the unpayable is refunded"
+)
 async def test_contracts_and_other_customers_can_pay_and_the_unpayable_is_refunded(ann, chain):
     eth, code = chain.web3.eth, faucet().compile_code(FORWARDER, output_formats=["abi", "bytecode"])
     made = faucet().send(chain.web3, {"data": code["bytecode"]})
@@ -204,6 +220,7 @@ async def test_contracts_and_other_customers_can_pay_and_the_unpayable_is_refund
     await ann.check_balances(ETH="11", USDT="500")
 
 
+@pytest.mark.promise("back-office/ethereum.md", "A reverted payout is refunded")
 async def test_a_payout_that_reverts_when_mined_is_refunded_and_never_sent_again(ann, chain):
     height, key = chain.web3.eth.block_number, await ann.withdraw("2", "ETH")
     await eventually(chain.pool)
@@ -216,6 +233,10 @@ async def test_a_payout_that_reverts_when_mined_is_refunded_and_never_sent_again
     await ann.check_balances(ETH="9")
 
 
+@pytest.mark.promise(
+    "back-office/ethereum.md",
+    "An unaffordable payout holds up no other; unsigned instructions pay nothing",
+)
 async def test_canceled_unaffordable_and_unsigned_instructions_pay_nothing(ann, chain):
     async def status(verb, payment, custodian=chain.custodian):
         return (await custodian.withdrawal(verb, payment)).status
@@ -241,6 +262,9 @@ async def test_canceled_unaffordable_and_unsigned_instructions_pay_nothing(ann, 
     assert chain.holds("ETH", OUTSIDE) == 1
 
 
+@pytest.mark.promise(
+    "back-office/ethereum.md", "A foreign transaction stops payouts and raises an alarm"
+)
 async def test_a_foreign_transaction_of_the_hot_wallet_raises_the_venues_alarm(ann, chain):
     eth, alarms = chain.web3.eth, ann.desk.v.context("funding").alarms
     eth.send_transaction({"from": eth.accounts[0], "to": OUTSIDE, "value": 10**18})
@@ -252,6 +276,9 @@ async def test_a_foreign_transaction_of_the_hot_wallet_raises_the_venues_alarm(a
     assert await ann.desk.booked("USDT") == "500"
 
 
+@pytest.mark.promise(
+    "back-office/ethereum.md", "A completed payout that later reverts can be refunded by staff"
+)
 async def test_a_completed_payout_that_reverts_after_a_reorganisation_is_left_to_staff(ann, chain):
     height, key = chain.web3.eth.block_number, await ann.withdraw("2", "ETH")
     await ann.reaches(key, "completed")
@@ -266,6 +293,7 @@ async def test_a_completed_payout_that_reverts_after_a_reorganisation_is_left_to
     await ann.check_balances(ETH="10")
 
 
+@pytest.mark.promise("back-office/ethereum.md", "Too much gas or a precompile fails a payout")
 async def test_a_payout_that_needs_too_much_gas_is_refunded(ann, chain):
     writes = "".join(f"600160{slot:02x}55" for slot in range(15))  # SSTORE, 22,100 gas each
     chain.rpc("anvil_setCode", OUTSIDE, f"0x{writes}")
@@ -275,6 +303,7 @@ async def test_a_payout_that_needs_too_much_gas_is_refunded(ann, chain):
     assert await ann.desk.booked("ETH") == "10"
 
 
+@pytest.mark.promise("back-office/ethereum.md", "`--report-again` restores lost payments")
 async def test_reporting_again_restores_the_payments_that_the_venue_lost(ann, chain, tmp_path):
     v, store = ann.desk.v, ann.desk.v.context("funding").data_dir
     await v.stop("funding")

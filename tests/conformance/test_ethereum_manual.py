@@ -20,6 +20,7 @@ from tests.waiting import until
 pytestmark = [pytest.mark.conformance, pytest.mark.timeout(300)]
 
 
+@pytest.mark.promise("back-office/ethereum.md", "The page's commands work")
 def test_a_newcomer_deposits_and_withdraws_a_token(tmp_path):
     ports = {usual: str(free_port()) for usual in ("8545", "8080", "8600", "7001")}
 

@@ -37,6 +37,7 @@ async def test_ccxt_deposits_and_withdraws(tmp_path):
         await run_isolated(d.v.url, python, "-IB", script, d.v.url, d.token, folder=tmp_path)
 
 
+@pytest.mark.promise("back-office/funding.md", "Addresses are encrypted in the store")
 async def test_payments_and_proofs_on_postgres_with_encryption(tmp_path):
     create_key_file(tmp_path / "personal.key")
     with postgres() as url:
@@ -56,6 +57,7 @@ async def test_payments_and_proofs_on_postgres_with_encryption(tmp_path):
             assert ("home",) not in await d.v.context("funding").stores[0].rows(stored)
 
 
+@pytest.mark.promise("back-office/funding.md", "A lossy PostgreSQL failover is noticed")
 async def test_a_lossy_postgres_failover_refunds_no_paid_withdrawal(tmp_path):
     with ExitStack() as primary, ExitStack() as standby:
         first, port = primary.enter_context(postgres()), free_port()
@@ -95,6 +97,7 @@ async def understate(route):
     await route.fulfill(json=proof)
 
 
+@pytest.mark.promise("back-office/liabilities.md", "The browser verifies a customer's proof")
 async def test_a_customer_and_staff_make_payments_in_the_console(tmp_path):
     async with funded(tmp_path, "identity", rig=web_venue, sandbox=True) as d:
         ann, markup = await enrolled(d.v, "ann"), "<b>DE89</b> 3704 0044 0532 0130 00"

@@ -91,6 +91,7 @@ async def trade_and_withdraw(page, secret):
     await complete(page, {"Amount": "0.05"} | to, "Withdraw", "Confirm")
 
 
+@pytest.mark.promise("README.md", "A customer gets from sign-up to a paid withdrawal")
 async def test_the_tutorial_leads_to_a_paid_withdrawal(run_blocks, tmp_path):
     async def picture(page, name):
         await check_accessible(page)

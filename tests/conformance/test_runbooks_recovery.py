@@ -57,6 +57,10 @@ def fail_back(site, generation):
     site.shell(hand_over)
 
 
+@pytest.mark.promise(
+    "reference/disaster-recovery.md",
+    "The steps work as written, and the dump lists exactly the lost orders",
+)
 def test_a_lost_site_costs_only_the_listed_orders_and_fails_back(site):
     backup = back_up(site, "d")
     site.trades()
@@ -96,6 +100,7 @@ def test_a_lost_site_costs_only_the_listed_orders_and_fails_back(site):
     assert all("halted" in reason for reason in site.refused.values())
 
 
+@pytest.mark.promise("reference/backup.md", "The steps for several hosts work as written")
 def test_a_backup_is_restored_on_several_hosts(site):
     before = list(site.acknowledged)
     backup = back_up(site, *"abcd")

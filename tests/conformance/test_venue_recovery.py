@@ -34,6 +34,9 @@ pytestmark = [pytest.mark.conformance, pytest.mark.timeout(600)]
 PROGRAMS = Path(sys.executable).parent
 
 
+@pytest.mark.promise(
+    "reference/backup.md", "PostgreSQL is restored from S3, only into an empty database"
+)
 async def test_a_shared_database_is_dumped_once_and_restored_from_s3(tmp_path):
     new = tmp_path / "new"
     with postgres() as url, seaweed(tmp_path / "s3") as s3:

@@ -73,6 +73,7 @@ def saved(tmp_path_factory):
     return SimpleNamespace(backup=root / "backup", data=data, points=points)
 
 
+@pytest.mark.promise("reference/backup.md", "A restore gives the state at the chosen point")
 @pytest.mark.parametrize("number", range(4))
 async def test_a_restore_before_at_and_after_the_snapshot_trades_on(saved, tmp_path, number):
     digest, seq = saved.points[number]
@@ -134,12 +135,14 @@ def test_a_point_outside_the_backup_is_refused(saved, tmp_path, option):
     assert not (tmp_path / "new").exists()
 
 
+@pytest.mark.promise("reference/backup.md", "A restore overwrites no data directory")
 def test_nothing_is_overwritten(saved):
     for verb in ("create", "restore"):
         assert "not empty" in offline("backup", verb, saved.backup, "--data", saved.data, code=1)
     assert offline("backup", "verify", saved.backup)["ok"]
 
 
+@pytest.mark.promise("venue/security.md", "An encrypted directory and its backup show no orders")
 async def test_no_client_order_id_is_in_an_encrypted_directory_or_its_backup(tmp_path):
     data, backup, key, wrong = (tmp_path / name for name in ("data", "backup", "key", "wrong"))
     for one in (key, wrong):
@@ -164,6 +167,7 @@ async def test_no_client_order_id_is_in_an_encrypted_directory_or_its_backup(tmp
     check(tmp_path / "new", digest, history.since(0))
 
 
+@pytest.mark.promise("reference/backup.md", "A backup under load has every earlier order")
 @pytest.mark.slow
 @pytest.mark.timeout(300)
 async def test_a_loaded_standby_restores_as_a_node_and_as_a_cluster(tmp_path):

@@ -25,6 +25,8 @@ PARTED = ("isolate_primary", "deafen_primary", "mute_primary", "part_data_nodes"
 BENT = () if shim.missing() else ("hung_disk_primary", "clock_swing_primary")
 
 
+@pytest.mark.promise("README.md", "A failover loses and doubles no acknowledged order")
+@pytest.mark.promise("reference/cluster.md", "No acknowledged order is lost or doubled")
 @pytest.mark.timeout(600)
 @pytest.mark.slow
 def test_kills_lose_nothing(tmp_path: Path, seed: int) -> None:

@@ -26,6 +26,7 @@ from tests.recorder import buy
 from tests.waiting import TIMEOUT_S
 
 
+@pytest.mark.promise("README.md", "Primary, standby and DR node reach the same state")
 async def test_every_node_applies_the_same_and_dr_follows(tmp_path: Path) -> None:
     async with clustered(tmp_path) as cluster:
         primary = await cluster.primary()
@@ -47,6 +48,7 @@ async def test_every_node_applies_the_same_and_dr_follows(tmp_path: Path) -> Non
         assert cluster.data("dr").core.role == "dr"
 
 
+@pytest.mark.promise("reference/cluster.md", "The standby takes over, and the old primary rejoins")
 async def test_a_standby_takes_over_and_the_old_primary_comes_back(tmp_path: Path) -> None:
     async with clustered(tmp_path) as cluster:
         first = await cluster.primary()
@@ -69,6 +71,7 @@ async def test_a_standby_takes_over_and_the_old_primary_comes_back(tmp_path: Pat
         await cluster.until(lambda: cluster.data(name).core.role == "standby", "a standby again")
 
 
+@pytest.mark.promise("reference/cluster.md", "A primary that is cut off acknowledges nothing")
 @pytest.mark.slow
 async def test_an_isolated_primary_refuses_and_its_tail_is_cut_off(tmp_path: Path) -> None:
     async with clustered(tmp_path) as cluster:
@@ -104,6 +107,7 @@ async def test_an_isolated_primary_refuses_and_its_tail_is_cut_off(tmp_path: Pat
         assert sum(b"alone" in entry for one in cut for _, entry in one.entries) == 1
 
 
+@pytest.mark.promise("reference/cluster.md", "A planned switch keeps both copies")
 async def test_a_planned_switch_keeps_both_and_tells_sessions(tmp_path: Path) -> None:
     async with clustered(tmp_path) as cluster:
         first = await cluster.primary()
@@ -142,6 +146,7 @@ def _memberships(node: ClusterNode) -> list[RecordMembership]:
     ]
 
 
+@pytest.mark.promise("reference/cluster.md", "Losing the arbiter causes no failover")
 async def test_the_death_of_the_arbiter_harms_nobody(tmp_path: Path) -> None:
     async with clustered(tmp_path) as cluster:
         primary = await cluster.primary()
@@ -216,6 +221,7 @@ async def test_a_node_that_is_far_behind_takes_a_snapshot(
         await cluster.same_state("dr", primary.config.node_name)
 
 
+@pytest.mark.promise("reference/cluster.md", "An emptied node catches up")
 async def test_a_wiped_disk_under_an_old_name_leads_nothing_and_catches_up(tmp_path: Path) -> None:
     async with clustered(tmp_path) as cluster:
         primary = await cluster.primary()
@@ -280,6 +286,7 @@ async def test_a_node_of_another_cluster_is_refused(tmp_path: Path) -> None:
             await node.stop()
 
 
+@pytest.mark.promise("reference/cluster.md", "`spare` uses the DR node")
 async def test_with_spare_the_dr_node_takes_the_place_of_the_lost_copy(tmp_path: Path) -> None:
     async with clustered(tmp_path, "spare") as cluster:
         primary = await cluster.primary()
@@ -297,6 +304,7 @@ async def test_with_spare_the_dr_node_takes_the_place_of_the_lost_copy(tmp_path:
         await cluster.same_state("n1", "n2", "dr")
 
 
+@pytest.mark.promise("reference/cluster.md", "A fenced node stays out")
 async def test_a_fenced_node_stays_out_until_it_is_let_in(tmp_path: Path) -> None:
     async with clustered(tmp_path) as cluster:
         primary = await cluster.primary()

@@ -13,6 +13,7 @@ from tests.node_rig import STOCK, send, trade
 from tests.recorder import buy
 
 
+@pytest.mark.promise("reference/cluster.md", "`pause` waits for an operator")
 async def test_with_pause_one_copy_acknowledges_only_what_an_operator_accepts(
     tmp_path: Path,
 ) -> None:

@@ -86,6 +86,7 @@ def test_the_shard_option_does_not_depend_on_an_arbiter_or_a_dead_node(data: Pat
     assert "this venue has no shards" in refused.stderr
 
 
+@pytest.mark.promise("reference/cluster.md", "A retry gets the first order's answer")
 def test_the_primary_is_killed_and_trading_goes_on(data: Path) -> None:
     started = up(data)
     exctl = Exctl(started.endpoint)

@@ -14,6 +14,7 @@ from cli.recovery.local_backup import back_up_files
 from exchange.client import AuthenticationError, Client
 
 
+@pytest.mark.promise("reference/backup.md", "Authentication stays on")
 @pytest.mark.slow
 def test_authentication_stays_on_after_a_restore_without_the_flag(tmp_path):
     exchange, data = [sys.executable, "-m", "cli.exchange"], tmp_path / "data"

@@ -29,6 +29,7 @@ pytestmark = pytest.mark.slow
 OLD = "20200101T000000Z"
 
 
+@pytest.mark.promise("reference/backup.md", "An incomplete backup exits with 6 and expires nothing")
 async def test_an_unreachable_agent_costs_only_its_services_and_expires_nothing(tmp_path):
     place = tmp_path / "backups"
     async with venue(tmp_path, "audit", "backup") as v:
@@ -104,6 +105,7 @@ def test_expiry_in_a_bucket_takes_only_old_backups(tmp_path):
         assert [x["Key"] for x in s3.client().list_objects_v2(Bucket=s3.bucket)["Contents"]] == kept
 
 
+@pytest.mark.promise("reference/backup.md", "A backup does not fill the node's disk")
 @pytest.mark.timeout(120, method="thread")  # the export has a timer of its own
 @pytest.mark.parametrize(("free", "status"), [(40, 0), (9, 1)])
 async def test_staging_goes_on_past_half_full_but_never_fills_the_disk(

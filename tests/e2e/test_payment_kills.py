@@ -64,6 +64,7 @@ async def pay_through_kills(d, data):
     assert (await d.cash(), d.wallet.paid()) == ("96", ["0.9"] * 48)
 
 
+@pytest.mark.promise("back-office/funding.md", "A crash or failover repeats no payment")
 async def test_each_payment_happens_once(tmp_path):
     async with wallet_server(tmp_path) as wallet:
         (data := tmp_path / "data").mkdir()

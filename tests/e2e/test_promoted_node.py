@@ -22,6 +22,10 @@ def configure(cluster: Cluster, name: str, **settings: int) -> None:
     path.write_text("\n".join(lines))
 
 
+@pytest.mark.promise(
+    "reference/disaster-recovery.md",
+    "An old node stops, and so does a promoted one that was given up",
+)
 @pytest.mark.slow
 async def test_dr_is_promoted_and_the_old_generation_refuses(tmp_path: Path) -> None:
     cluster = Cluster(tmp_path)
@@ -77,6 +81,9 @@ async def test_dr_is_promoted_and_the_old_generation_refuses(tmp_path: Path) -> 
             await cluster.stop(name)
 
 
+@pytest.mark.promise(
+    "reference/disaster-recovery.md", "A restarted promoted node waits for its second copy"
+)
 @pytest.mark.slow
 async def test_a_promoted_node_that_had_a_copy_waits_for_it_or_for_people(tmp_path: Path) -> None:
     cluster = Cluster(tmp_path)

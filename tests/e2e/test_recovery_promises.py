@@ -32,6 +32,10 @@ def endpoints(cluster):
     return ",".join(node.api for node in cluster.layout.values())
 
 
+@pytest.mark.promise(
+    "reference/backup.md",
+    "A restored `identity` store repeats only the revocations before the backup",
+)
 async def test_a_restore_repeats_only_the_revocations_that_its_identity_store_has(tmp_path):
     backup, new, config = tmp_path / "backup", tmp_path / "new", {"data_dir": "node/services"}
     async with venue(tmp_path, "identity", "backup", config=config, secure=True) as v:
@@ -55,6 +59,7 @@ async def test_a_restore_repeats_only_the_revocations_that_its_identity_store_ha
         assert not await v.admin.list_kill_switches()
 
 
+@pytest.mark.promise("reference/backup.md", "A replaced token file is kept and reported")
 async def test_a_restore_says_that_it_replaced_a_newer_token_file(tmp_path):
     backup, tokens, config = (tmp_path / x for x in ("backup", "tokens.toml", "new.toml"))
     async with venue(tmp_path, secure=True, demo=False) as v:
@@ -71,6 +76,7 @@ async def test_a_restore_says_that_it_replaced_a_newer_token_file(tmp_path):
     assert str(kept) in done.stderr
 
 
+@pytest.mark.promise("reference/cluster.md", "Only cancel-on-disconnect orders are canceled")
 async def test_a_failover_cancels_only_the_orders_of_cancel_on_disconnect_sessions(tmp_path):
     async with clustered(tmp_path) as cluster:
         await cluster.in_sync("n1", "n2")
@@ -89,6 +95,7 @@ async def test_a_failover_cancels_only_the_orders_of_cancel_on_disconnect_sessio
         assert [one.cl_ord_id for one in live] == ["stays"]
 
 
+@pytest.mark.promise("reference/cluster.md", "`continue` trades on under an alarm")
 async def test_one_copy_trades_on_under_an_alarm(tmp_path):
     async with clustered(tmp_path) as cluster:
         await cluster.in_sync("n1", "n2")
@@ -100,6 +107,9 @@ async def test_one_copy_trades_on_under_an_alarm(tmp_path):
         await eventually(lambda: any("copy" in text for text in primary.core.status()[0].alarms))
 
 
+@pytest.mark.promise(
+    "reference/disaster-recovery.md", "`promote` picks the longest log, shows the loss and asks"
+)
 @pytest.mark.parametrize(("behind", "ahead"), [("dr", "dr2"), ("dr2", "dr")])
 async def test_promotion_asks_and_takes_the_longest_log(tmp_path, monkeypatch, behind, ahead):
     kinds = *DEMO_KINDS, ("dr2", "dr")
@@ -117,6 +127,9 @@ async def test_promotion_asks_and_takes_the_longest_log(tmp_path, monkeypatch, b
         assert cluster.leading() is None
 
 
+@pytest.mark.promise(
+    "reference/disaster-recovery.md", "A node that may lack orders leads only when promoted"
+)
 async def test_a_survivor_that_lacks_orders_leads_only_once_it_is_promoted(tmp_path):
     async with clustered(tmp_path) as cluster:
         await cluster.in_sync("n1", "n2")
@@ -149,6 +162,10 @@ async def test_a_survivor_that_lacks_orders_leads_only_once_it_is_promoted(tmp_p
         assert await cluster.primary() is cluster.data(survivor)
 
 
+@pytest.mark.promise("reference/backup.md", "A stopped venue runs from another directory")
+@pytest.mark.promise(
+    "reference/disaster-recovery.md", "Promotion forks the history; failing back does not"
+)
 @pytest.mark.timeout(400)
 def test_promotion_forks_the_history_but_failing_back_and_moving_the_files_do_not(tmp_path):
     data, copy = tmp_path / "data", tmp_path / "copy"

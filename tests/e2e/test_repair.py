@@ -148,6 +148,7 @@ async def test_a_standby_with_a_damaged_tail_waits_for_another_copy(tmp_path, da
         await has_everything(cluster)
 
 
+@pytest.mark.promise("reference/damaged-data.md", "Copies repair each other, also with encryption")
 async def test_three_encrypted_copies_repair_each_other(tmp_path):
     master_key(key := str(tmp_path / "master.key")).generate()
     async with traded(tmp_path, {"encryption": {"key": key}}) as cluster:
@@ -288,6 +289,9 @@ async def test_a_single_node_goes_on_without_an_entry_only_when_told_to(single, 
     await assert_forked(single.endpoint, 90)
 
 
+@pytest.mark.promise(
+    "reference/damaged-data.md", "Without a good copy, the venue stops and says why"
+)
 @pytest.mark.slow
 async def test_a_cluster_goes_on_without_an_entry_only_when_told_to(tmp_path):
     async with traded(tmp_path) as cluster:

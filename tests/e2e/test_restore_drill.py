@@ -51,6 +51,7 @@ def test_every_setting_that_names_a_server_is_accounted_for():
     assert found == HARMLESS, "add the new setting to IGNORED in runtime/drill.py"
 
 
+@pytest.mark.promise("reference/backup.md", "A drill calls no production server")
 @pytest.mark.slow
 async def test_a_drill_with_the_originals_configuration_trades_and_calls_nobody(
     tmp_path, monkeypatch
@@ -113,6 +114,7 @@ async def test_the_services_of_a_drill_run_on_a_cluster(tmp_path):
     assert len(await asyncio.to_thread(fills)) == 1
 
 
+@pytest.mark.promise("reference/backup.md", "A drill refuses the original's nodes")
 @pytest.mark.slow
 async def test_a_drills_services_refuse_the_originals_nodes(tmp_path):
     async with venue(tmp_path) as original:

@@ -16,6 +16,9 @@ SOURCES = (
 )
 
 
+@pytest.mark.promise(
+    "README.md", "Protocols, feeds, clearing and audit agree across shards, backup and DR"
+)
 @pytest.mark.long
 @pytest.mark.timeout(1200)
 async def test_every_source_agrees_with_the_log_and_a_false_one_is_caught(tmp_path):

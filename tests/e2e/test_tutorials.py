@@ -104,6 +104,7 @@ def readme_section(title: str) -> str:
     return (ROOT / "README.md").read_text("utf-8").split(f"\n## {title}\n")[1].split("\n## ")[0]
 
 
+@pytest.mark.promise("README.md", "The first trade fills")
 def test_the_first_trade_of_the_readme_fills(tmp_path):
     shell = Shell(tmp_path / "demo", Path(sys.executable).parent)
     try:
@@ -175,6 +176,7 @@ def follow_all(folder: Path, programs: Path, *, is_native: bool) -> None:
 
 
 # One test, so that parallel workers do not each build the wheel.
+@pytest.mark.promise("README.md", "The backtest and the tutorials run from a wheel")
 def test_the_tutorials_print_what_they_show(tmp_path):
     follow_all(tmp_path, install_wheel(tmp_path), is_native=False)
 

@@ -90,6 +90,7 @@ async def test_a_transfer_and_a_move_between_two_copies_are_cut_off(tmp_path, or
     assert (in_flight, holders) == (30 if order[0] == "s2" else 0, ["s1"])
 
 
+@pytest.mark.promise("reference/backup.md", "Shards are cut where cash and symbols agree")
 async def test_wherever_the_copies_end_the_cut_conserves_cash_and_symbols(tmp_path):
     async with sharded(tmp_path) as rig:
         await funded_book(rig)
@@ -141,6 +142,9 @@ async def test_a_shard_of_another_venue_is_refused(tmp_path):
         writer.finish({"s1": 0, "s2": 0}, single=True)
 
 
+@pytest.mark.promise(
+    "reference/backup.md", "A member gets no backup; a damaged or mixed one is refused"
+)
 async def test_a_backup_through_the_api_has_the_stores_that_are_elsewhere(tmp_path):
     config = {
         "history": {"store": "past", "flush_s": 0.05},
@@ -195,6 +199,7 @@ async def test_a_backup_through_the_api_has_the_stores_that_are_elsewhere(tmp_pa
     assert "another backup" in refused(good)
 
 
+@pytest.mark.promise("reference/backup.md", "FIX clients must reset")
 async def test_a_fix_session_from_a_backup_must_reset_and_then_misses_nothing(tmp_path):
     backup = tmp_path / "backup"
     async with venue(tmp_path, "fix") as v:
@@ -232,6 +237,7 @@ kafka.properties = { "ssl.key.location" = "kafka.pem", "ssl.key.password" = "hid
 """
 
 
+@pytest.mark.promise("reference/backup.md", "What is left out is listed")
 async def test_every_backup_has_or_lists_each_file_that_the_services_need(tmp_path):
     data = tmp_path / "node"
     secrets, others = {"personal.key", "vault.secret"}, {"fonts", "kafka.pem", "old.unreadable"}
@@ -282,6 +288,7 @@ async def _running(rig, names):
     return {one.name for one in await rig.admin.services() if one.state == "running"} == names
 
 
+@pytest.mark.promise("reference/backup.md", "An encrypted venue's stores are encrypted")
 async def test_the_stores_of_an_encrypted_venue_are_encrypted(tmp_path):
     data, key, backup = tmp_path / "data", tmp_path / "key", tmp_path / "backup"
     offline("encryption", "keygen", key)
@@ -319,6 +326,9 @@ def cash_on(exctl, shard):
     return row.balances[0].cash
 
 
+@pytest.mark.promise(
+    "reference/backup.md", "A restored venue starts halted, with profiles and audit keys"
+)
 @pytest.mark.timeout(400)
 def test_a_local_venue_restored_to_an_earlier_time_keeps_what_the_log_does_not_hold(tmp_path):
     data, new, backup = tmp_path / "data", tmp_path / "new", tmp_path / "backup"
@@ -361,6 +371,7 @@ def test_a_local_venue_restored_to_an_earlier_time_keeps_what_the_log_does_not_h
             exchange("down", "--data", str(path))
 
 
+@pytest.mark.promise("reference/backup.md", "A restored venue never uses the original's shards")
 @pytest.mark.timeout(400)
 @pytest.mark.parametrize(
     ("broken", "how"), [("s1", "--port=0"), ("s2", "--port=0"), ("s2", "--drill")]

@@ -27,6 +27,9 @@ def lose_site(folder):
         assert stop(folder / name / "data", running(folder / name / "data"), 60)
 
 
+@pytest.mark.promise(
+    "reference/disaster-recovery.md", "Shards come up halted, and `settle` repairs a transfer"
+)
 @pytest.mark.long
 @pytest.mark.timeout(600)
 def test_a_local_venue_with_shards_is_promoted_and_fails_back(tmp_path):
@@ -98,6 +101,9 @@ def init(folder):
     return exctl
 
 
+@pytest.mark.promise(
+    "reference/disaster-recovery.md", "Failing back keeps later commands and the old directories"
+)
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_a_venue_on_several_hosts_fails_back_and_is_restored_host_by_host(tmp_path, monkeypatch):

@@ -17,6 +17,7 @@ from exchange.services.runtime.state.store import Store
 from storage.remote_archive import ArchiveError, RemoteArchive
 
 
+@pytest.mark.promise("venue/security.md", "URLs lose their passwords")
 def test_urls_lose_their_secrets_and_nothing_else():
     for text in (
         "cannot open postgresql://me:{}@db:5432/books: down",
@@ -30,6 +31,7 @@ def test_urls_lose_their_secrets_and_nothing_else():
     assert redact(plain) == plain
 
 
+@pytest.mark.promise("venue/security.md", "Logs and errors hide secrets")
 def test_a_secret_from_a_file_is_hidden_in_errors_and_logs(tmp_path):
     (tmp_path / "secret").write_text("Grüße-2031\n")
     secret = read_secret(tmp_path / "secret")

@@ -86,6 +86,7 @@ def test_only_the_database_servers_can_change_etcd_or_patroni(venue):
         assert not is_served("pki", "operator", url)
 
 
+@pytest.mark.promise("reference/deployment.md", "A bad setting restarts nothing")
 def test_a_bad_setting_restarts_nothing(venue):
     settings = venue.folder / "prod/services/services.toml"
     good = settings.read_text()
@@ -160,6 +161,10 @@ def test_an_upgrade_goes_host_by_host(busy):
     await_whole(busy)
 
 
+@pytest.mark.promise(
+    "reference/deployment.md",
+    "The loss of any one host loses and doubles no order, customer, address or payment",
+)
 def test_nothing_that_was_acknowledged_is_lost_or_doubled(busy):
     print(f"\nacknowledged: { {x: len(busy.acknowledgements(x)) for x in KINDS} }")  # noqa: T201
     busy.stop_load()

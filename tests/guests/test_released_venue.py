@@ -33,6 +33,7 @@ def install_by_hand(site, host, wheel):
         shutil.copytree(released_tree(RELEASE) / package, libraries / package)
 
 
+@pytest.mark.promise("reference/deployment.md", "A venue of 0.4.0 moves to two hosts")
 def test_a_customer_of_an_old_venue_outlives_the_host_that_had_the_stores(wheel, tmp_path):
     with guests(tmp_path) as site:
         with ThreadPoolExecutor() as threads:

@@ -132,6 +132,7 @@ def fills_by_bar(results):
     return sorted((second // BAR_S, *rest) for second, *rest in rows)
 
 
+@pytest.mark.promise("README.md", "A backtest on bars is no kinder than the ticks along their path")
 @pytest.mark.parametrize("seed", range(often(6, thorough=120)))
 def test_bars_give_the_fills_of_the_ticks_along_their_path(seed):
     rows, instant = random_bars(seed, 12, grid=10, has_gaps=False), {"feed_latency": 0}

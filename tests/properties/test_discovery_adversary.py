@@ -53,6 +53,11 @@ def test_every_template_is_played():
     assert templates <= set(VENUES)
 
 
+@pytest.mark.promise(
+    "reference/rulebook.md",
+    "After a real move, trading goes on without staff, stops fill, and nobody borrows against "
+    "the old price",
+)
 @pytest.mark.slow
 @pytest.mark.parametrize("engine", BUILT_ENGINES)
 def test_the_search_finds_no_fault_under_the_newest_rules(engine):

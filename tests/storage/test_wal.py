@@ -399,6 +399,9 @@ def test_reads_span_wal_and_lmdb(tmp_path: Path) -> None:
         ]
 
 
+@pytest.mark.promise(
+    "reference/damaged-data.md", "Damage to the last write is not taken for a torn write"
+)
 def test_damage_is_never_taken_for_the_end_or_for_a_torn_write(tmp_path, seed):
     chance, file = random.Random(seed), tmp_path / WAL_FILE
     bodies, outcomes = [], set()

@@ -7,6 +7,10 @@ import pytest
 from chaos.day import failover
 
 
+@pytest.mark.promise(
+    "README.md", "A failover rejects, loses and doubles no FIX, REST or OUCH order"
+)
+@pytest.mark.promise("reference/cluster.md", "FIX, REST and OUCH orders take effect once")
 @pytest.mark.slow
 def test_no_order_is_rejected_lost_or_doubled(tmp_path):
     summary = failover.run(tmp_path / "run", rounds=1, tell=print)

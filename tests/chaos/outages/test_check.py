@@ -121,6 +121,10 @@ def test_an_expiry_counts_a_withdrawal_that_is_refunded_later():
     assert verdict.disturbed.balances["ann", "USD"] == 21_400 + 2 * 100 * (100 - 90)
 
 
+@pytest.mark.promise(
+    "back-office/outages.md",
+    "An outage may refuse a request, but changes no result, except as the limits page says",
+)
 @pytest.mark.parametrize(("seed", "features"), [(3, "dividends"), (2, "bank")])
 def test_an_outage_changes_no_result(seed, features):
     verdict = check(generate(seed, features.split(",")), Options())

@@ -11,6 +11,7 @@ from replication.protocol.hand_over import HandOverPolicy, Trouble
 from replication.protocol.primary import Primary
 
 
+@pytest.mark.promise("reference/damaged-data.md", "The node that can serve leads")
 @pytest.mark.parametrize("seed", range(len(SCENARIOS)))
 def test_each_scenario_holds(seed):
     assert violation_of(seed) == ""

@@ -98,6 +98,9 @@ def state_of(conditions, **changes):
     return VenueState(surveys=surveys, **facts)
 
 
+@pytest.mark.promise(
+    "reference/deployment.md", "The installer starts no empty venue in place of a lost one"
+)
 @pytest.mark.parametrize("insists", [False, True])
 def test_an_installed_venue_is_touched_only_while_a_majority_has_its_data(insists):
     for conditions in product(("whole", "empty", "down"), repeat=3):

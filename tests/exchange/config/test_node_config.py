@@ -199,6 +199,7 @@ TOKEN = AuthConfig("token", "t.toml")
 TLS = TlsConfig("c.pem", "k.pem")
 
 
+@pytest.mark.promise("venue/security.md", "A node beyond loopback needs TLS and authentication")
 @pytest.mark.parametrize(
     ("settings", "words"),
     [

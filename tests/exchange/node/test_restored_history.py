@@ -40,6 +40,7 @@ async def lost(tmp_path):
         return backup, node.core.last_seq
 
 
+@pytest.mark.promise("reference/backup.md", "Clients learn of the fork")
 async def test_a_reader_of_the_lost_tail_learns_the_fork_however_far_the_log_grows(tmp_path, lost):
     backup, lost_seq = lost
     async with running(_restore(backup, tmp_path / "new")) as node:
@@ -69,6 +70,7 @@ async def test_a_reader_of_the_lost_tail_learns_the_fork_however_far_the_log_gro
             assert seen == [1, 2, 3, 4, 5, fork.first_id]
 
 
+@pytest.mark.promise("reference/backup.md", "No trade id is issued twice")
 async def test_two_restores_of_one_backup_share_no_id(tmp_path, lost):
     found = []
     for name in ("first", "second"):

@@ -39,6 +39,7 @@ async def handshake(endpoint, keys, newest=ssl.TLSVersion.TLSv1_3):
     return version
 
 
+@pytest.mark.promise("venue/security.md", "TLS 1.3 on the services, and 1.2 only on gRPC")
 @pytest.mark.slow
 async def test_every_listener_speaks_tls_1_3(tmp_path):
     keys = tmp_path / "pki"
@@ -113,6 +114,7 @@ async def venue_with_one_list(tmp_path):
         yield v, keys, metrics
 
 
+@pytest.mark.promise("venue/security.md", "A revoked certificate is refused by the services too")
 @pytest.mark.slow
 async def test_the_list_of_the_nodes_covers_every_listener(tmp_path, monkeypatch):
     monkeypatch.setattr(scrape, "is_loopback", lambda _: False)  # so that metrics use TLS

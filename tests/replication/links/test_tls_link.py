@@ -103,6 +103,7 @@ def test_send_on_a_corrupted_connection_returns_false(
     n1.heard.wait(lambda: len(n1.heard.ups()) == 2)
 
 
+@pytest.mark.promise("venue/security.md", "Nodes refuse a peer of another CA")
 def test_a_certificate_from_another_ca_is_refused(make: Make, pki: Pki, tmp_path: Path) -> None:
     stranger = Pki(tmp_path / "other", pki.wires_of).identity("n1")
     n2 = make("n2", {"n1": 1}, pki.identity("n2"))
@@ -133,6 +134,7 @@ def test_a_flawed_dialer_is_not_greeted(make: Make, pki: Pki, tmp_path: Path, fl
     assert n2.heard.calls == []
 
 
+@pytest.mark.promise("venue/security.md", "Replication refuses TLS 1.2")
 def test_an_acceptor_with_tls_1_2_is_refused(make: Make, pki: Pki) -> None:
     old = pki.identity("n2")
     old.wires = None

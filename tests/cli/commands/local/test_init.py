@@ -266,6 +266,7 @@ def test_misplaced_s3_credentials_are_refused_and_not_shown(options, problem):
     assert "hunter2" not in output
 
 
+@pytest.mark.promise("venue/security.md", "A service certificate does not pass under a node's name")
 def test_clients_accept_no_services_certificate_under_the_name_of_a_node():
     def accepts(identity, host):
         server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -286,6 +287,7 @@ def test_clients_accept_no_services_certificate_under_the_name_of_a_node():
     assert accepts("s2-gateway", "lockstep-s2-audit.t.svc")
 
 
+@pytest.mark.promise("venue/security.md", "A service certificate is no peer")
 @pytest.mark.parametrize("place", ["--kubernetes t", f"--hosts {HOSTS} --services c.example.com"])
 def test_the_services_certificate_is_no_peer_even_under_its_own_name(place):
     exchange(f"init prod {place}")

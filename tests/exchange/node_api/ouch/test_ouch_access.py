@@ -52,6 +52,7 @@ async def test_expiry_ends_the_session_although_no_record_changes(start):
         assert "expired" in await alice.farewell()
 
 
+@pytest.mark.promise("venue/security.md", "Revoking a key ends its OUCH session")
 async def test_revocation_ends_the_session_and_all_of_it_is_logged(start):
     v = await start(secure=True)
     made = await v.admin.create_api_key(member="alice")

@@ -60,6 +60,7 @@ async def port(request, tmp_path):
         yield Port(node.core, keys, await ouch_endpoint(admin), key)
 
 
+@pytest.mark.promise("venue/security.md", "OUCH refuses TLS 1.2")
 async def test_a_login_needs_tls_1_3_and_a_certificate_of_the_present_authority(port, tmp_path):
     pki.init(other := tmp_path / "other", ["n1"], operators=["ops"])
     good, old = port.context(port.keys), port.context(port.keys)

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import pytest
+
 from exchange.client import Terms
 from tests.service_rig import refusal, venue
 
 
+@pytest.mark.promise("venue/security.md", "An investor is confined to its account")
 async def test_an_investor_is_confined_to_one_account(tmp_path):
     async with venue(tmp_path, secure=True) as v:
         await v.admin.create_account("alice", "ivy")

@@ -63,6 +63,7 @@ async def test_a_bust_waits_but_a_halt_does_not(v):
     await v.desk.halt("news", symbol="ABC")
 
 
+@pytest.mark.promise("venue/security.md", "One admin cannot appoint an approver")
 async def test_one_admin_cannot_work_around_the_second(v):
     for call in (
         v.one.require_approval([]),
@@ -76,6 +77,9 @@ async def test_one_admin_cannot_work_around_the_second(v):
     assert await refusal(v.one.put_record("auth.policy", "approvals", b"[]")) == "PERMISSION_DENIED"
 
 
+@pytest.mark.promise(
+    "venue/security.md", "An admin appoints no approver alone, even without a policy"
+)
 async def test_an_admin_appoints_no_approver_alone_under_any_policy(v):
     await v.two.decide_approval(await held(v, v.one.require_approval([])), approve=True)
     await v.one.create_user("reader", "auditor")

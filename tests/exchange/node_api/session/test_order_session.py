@@ -292,6 +292,7 @@ async def test_stream_that_breaks_a_rule_ends_with_its_name(
     assert (await refused(stream)).reason == reason
 
 
+@pytest.mark.promise("venue/security.md", "Message size is limited")
 async def test_message_of_too_many_bytes_is_refused_by_name() -> None:
     async with Venue(limits=LimitsConfig(message_bytes=1000)) as small:
         stream, ack = await _open(small)

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from grpc import aio
 
 from exchange.api.v1 import order_service_pb2 as pb
 from tests.exchange.node_api.venue import M1, M2, Venue, refusal
 
 
+@pytest.mark.promise("venue/security.md", "A member cannot see or change another's order")
 async def test_another_members_order_is_as_none(venue: Venue) -> None:
     """Whatever m2 tries, an order of m1 is answered as one that does not exist."""
     (entered,) = await venue.submit("secret", "buy", 5, 10)

@@ -31,6 +31,7 @@ async def v(tmp_path, monkeypatch):
         yield running
 
 
+@pytest.mark.promise("venue/security.md", "Staff actions are recorded")
 async def test_records_say_who_did_what_from_where(v):
     await trade(v, "0.5", "60000", "BTC-USD")
     await exctl(v, "halt", "XYZ", "--reason", "news pending", "--yes")

@@ -61,6 +61,7 @@ async def overdrawn_with_withdrawals(bank, desk):
     return clerk, asked, approved, sent
 
 
+@pytest.mark.promise("back-office/funding.md", "An unpaid default bars withdrawals")
 async def test_a_default_is_refused_until_its_withdrawals_are_taken_back(bank, desk):
     clerk, asked, approved, sent = await overdrawn_with_withdrawals(bank, desk)
     for key in (asked, approved):

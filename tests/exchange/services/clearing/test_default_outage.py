@@ -68,6 +68,7 @@ async def is_lifted(desk):
     return "default" not in [one.key for one in await desk.admin.list_records(CLEARING_DUE)]
 
 
+@pytest.mark.promise("back-office/funding.md", "An outage does not change a close-out")
 async def test_a_split_and_later_prices_do_not_change_a_close_out(desk):
     await exposed(desk)
     await account(desk, "ann", "50", independent=True)
@@ -85,6 +86,7 @@ async def test_a_split_and_later_prices_do_not_change_a_close_out(desk):
     await assert_rebuilds(desk)
 
 
+@pytest.mark.promise("back-office/funding.md", "Nobody spends what a default is to take")
 async def test_nobody_spends_what_a_default_is_to_take(desk, monkeypatch):
     monkeypatch.setattr("exchange.node.market.fence_watch.PERIOD_S", 0.01)
     await exposed(desk)

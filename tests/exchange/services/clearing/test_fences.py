@@ -62,6 +62,9 @@ async def refuse_until(desk, action, day):
         await eventually(is_stuck)
 
 
+@pytest.mark.promise(
+    "back-office/outages.md", "What an expiry has taken cannot be spent on its shard"
+)
 async def test_what_an_expiry_has_taken_cannot_be_spent(desk, monkeypatch):
     monkeypatch.setattr("exchange.node.market.fence_watch.PERIOD_S", 0.01)
     await desk.option("P", "110", "put")
@@ -341,6 +344,10 @@ async def test_interest_on_a_loan_counts_from_each_midnight_on(desk):
     assert (await holds(desk, "bob"), await owed(desk)) == ({}, [])
 
 
+@pytest.mark.promise(
+    "back-office/outages.md",
+    "An account in debt sells beyond its protection price only if its equity covers the loss",
+)
 async def test_an_account_in_debt_cannot_give_its_shares_away(desk):
     await account(desk, "bob", "cash", "10000")
     await order(desk, "mm1", "sell 100 ABC 100")

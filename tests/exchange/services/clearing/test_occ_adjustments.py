@@ -245,6 +245,9 @@ async def test_the_price_at_expiry_follows_each_share(desk):
     assert await holds(desk, "alice") == {"USD": -600 + 300 + 1000}
 
 
+@pytest.mark.promise(
+    "back-office/outages.md", "No corporate action leaves the covered writer of a call short"
+)
 @slow
 @pytest.mark.parametrize(
     ("strike", "kind", "more", "wanted"),

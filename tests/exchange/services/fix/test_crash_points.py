@@ -237,6 +237,9 @@ async def check(v, power, monkeypatch, *, seed, rounds, symbols=("ABC",)):
     return records
 
 
+@pytest.mark.promise(
+    "README.md", "A FIX request is carried out and answered once, wherever the gateway crashes"
+)
 @pytest.mark.parametrize(
     ("seed", "rounds", "overlaps"),
     [(1, 6, False), (1, 8, True), pytest.param(2, 50, True, marks=pytest.mark.slow)],

@@ -63,6 +63,7 @@ async def test_refused_logons_say_why_and_leave_the_session_alone(v):
     await fix.ask(ORDER + "a", "150=0|34=4")
 
 
+@pytest.mark.promise("venue/security.md", "Revoking a key ends its FIX session")
 async def test_a_read_key_cannot_trade_and_revoking_it_ends_the_session(v):
     fix = await trader(v, scopes=("read",))
     await fix.ask(ORDER + "a", "35=j|380=6|379=a")

@@ -23,6 +23,9 @@ CHECKSUMMED = [
 ]
 
 
+@pytest.mark.promise(
+    "back-office/custody.md", "EIP-55, bech32, Base58Check and IBAN checksums are checked"
+)
 @pytest.mark.parametrize("address", CHECKSUMMED)
 def test_a_changed_missing_or_doubled_character_is_refused(address):
     check_address(address, "BTC")
@@ -32,6 +35,9 @@ def test_a_changed_missing_or_doubled_character_is_refused(address):
             check_address(head + typed + tail, "BTC")
 
 
+@pytest.mark.promise(
+    "back-office/custody.md", "The zero address and the wrong bech32 variant are refused"
+)
 @pytest.mark.parametrize(
     "address",
     [
@@ -46,6 +52,9 @@ def test_an_invalid_address_is_named(address):
         check_address(address, "BTC")
 
 
+@pytest.mark.promise(
+    "back-office/custody.md", "Text without a checksum passes on an unknown network"
+)
 @pytest.mark.parametrize(
     "address",
     [
@@ -63,6 +72,7 @@ def test_text_without_a_checksum_passes(address):
     check_address(address, "USD")
 
 
+@pytest.mark.promise("back-office/custody.md", "A mistyped address holds no funds")
 async def test_a_mistyped_address_holds_no_funds_and_is_not_listed(tmp_path):
     wrong = {"address": CHECKSUMMED[0].replace("aA", "Aa"), **ANN}
     async with funded(tmp_path) as d:

@@ -45,6 +45,9 @@ def check(address, code, *, is_strict=True):
     check_on_network(address, TABLE.get(code), is_strict=is_strict, field="address")
 
 
+@pytest.mark.promise(
+    "back-office/custody.md", "An address of another network is refused in every edition"
+)
 @pytest.mark.parametrize(("code", "address"), VALID)
 def test_an_address_passes_on_its_network_and_on_no_other_in_any_edition(code, address):
     check(address, code)

@@ -149,6 +149,11 @@ def _put_back(snapshot: Path, folder: Path):
     shutil.copytree(snapshot, folder)
 
 
+@pytest.mark.promise(
+    "back-office/custody.md",
+    "No restart, restore or snapshot gives an address to two accounts, unless staff confirm "
+    "something false",
+)
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_no_address_is_shown_to_two_customers(tmp_path, seed):
     config = {"funding": {"confirm_start": bool(seed % 2)}}

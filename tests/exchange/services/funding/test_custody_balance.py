@@ -27,12 +27,14 @@ async def balance(answer, status=200):
         return await vault.balance("USDT", "ETH")
 
 
+@pytest.mark.promise("back-office/custody.md", "Balances are exact, and `costs` defaults to 0")
 async def test_a_balance_is_exact_and_costs_are_optional():
     answer = {"balance": "2.000000000000000001", "costs": "0.5"}
     assert await balance(answer) == CustodianBalance(2 * 10**18 + 1, 5 * 10**17)
     assert await balance({"balance": "-1"}) == CustodianBalance(-(10**18), 0)
 
 
+@pytest.mark.promise("back-office/custody.md", "`balance.get` is optional")
 @pytest.mark.parametrize("status", [400, 404, 501])
 async def test_a_custodian_may_lack_the_instruction(status):
     assert await balance({}, status) is None

@@ -28,6 +28,7 @@ from tests.web_rig import web_venue
 KEY = "W" + "1" * 24
 
 
+@pytest.mark.promise("back-office/custody.md", "A secret is text or `whsec_`, of 16 bytes or more")
 def test_a_secret_is_text_or_base64_and_not_short():
     for secret in (SECRET, f"whsec_{base64.b64encode(SECRET.encode()).decode()}"):
         Signer(secret).verify(*signed({}).values())
@@ -35,6 +36,7 @@ def test_a_secret_is_text_or_base64_and_not_short():
         Signer("fifteen letters")
 
 
+@pytest.mark.promise("back-office/custody.md", "A wrong or missing answer is no outcome")
 @pytest.mark.parametrize(
     "answer",
     [
@@ -63,6 +65,9 @@ async def test_a_wrong_or_missing_answer_is_no_outcome(answer):
         ended.set()
 
 
+@pytest.mark.promise(
+    "back-office/custody.md", "Callbacks get 200, 401, 403 or 422, and have at most 16 KiB"
+)
 async def test_callbacks_get_their_http_status(tmp_path):
     async with funded(tmp_path, rig=web_venue) as d:
         guest = await d.v.http()
@@ -84,6 +89,9 @@ async def test_callbacks_get_their_http_status(tmp_path):
         assert (await d.booked(), await d.cash("USD")) == ("5", "90")
 
 
+@pytest.mark.promise(
+    "back-office/custody.md", "A withdrawal paid after its refund is debited again"
+)
 async def test_a_withdrawal_that_is_paid_after_its_refund_is_debited_again(tmp_path):
     async with funded(tmp_path) as d:
         await d.report(incoming("a", "10"))
@@ -95,6 +103,14 @@ async def test_a_withdrawal_that_is_paid_after_its_refund_is_debited_again(tmp_p
         assert any(key in one for one in d.v.context("funding").notices.current())
 
 
+@pytest.mark.promise(
+    "back-office/custody.md", "Instructions are signed, and `send` has the amount less the fee"
+)
+@pytest.mark.promise(
+    "back-office/custody.md",
+    "No `send` during a pause or shortfall, or for a blocked account; an HTTP error raises an "
+    "alarm",
+)
 @pytest.mark.slow
 @pytest.mark.parametrize("cause", ["pause", "shortfall", "kill switch", "disabled"])
 async def test_send_is_not_repeated_during_a_pause_or_shortfall(tmp_path, cause):
@@ -150,6 +166,7 @@ async def test_staff_hear_of_a_paid_withdrawal_that_then_fails(tmp_path):
         assert sum(key in one for one in d.v.context("funding").notices.current()) == 1
 
 
+@pytest.mark.promise("back-office/custody.md", "Staff settle for a removed custodian")
 async def test_staff_settle_the_payments_of_a_removed_custodian(tmp_path):
     async with funded(tmp_path) as d:
         await d.report(incoming("a", "10"))
@@ -162,6 +179,7 @@ async def test_staff_settle_the_payments_of_a_removed_custodian(tmp_path):
         assert await refusal(d.withdraw("2", d.admin, **ANN)) == "FAILED_PRECONDITION"
 
 
+@pytest.mark.promise("back-office/custody.md", "The network decides which checksum applies")
 @pytest.mark.parametrize(
     ("address", "checked", "unchecked"),
     [
@@ -175,6 +193,10 @@ def test_the_network_decides_which_checksum_applies(address, checked, unchecked)
         check_address(address, checked)
 
 
+@pytest.mark.promise(
+    "back-office/custody.md",
+    "A completed withdrawal is refunded only if its custodian confirms a failure",
+)
 @pytest.mark.slow
 async def test_a_completed_payout_is_refunded_once_its_custodian_confirms_a_failure(tmp_path):
     async with funded(tmp_path) as d:

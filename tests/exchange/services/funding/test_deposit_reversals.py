@@ -18,6 +18,9 @@ async def is_stopped(attempt):
         await attempt
 
 
+@pytest.mark.promise(
+    "back-office/funding.md", "A reversal overdraws, cancels and stops withdrawals"
+)
 async def test_a_reversal_overdraws_and_stops_every_withdrawal(tmp_path):
     async with funded(tmp_path, poll_s=3600) as d:
         await d.terms(deposit_fee="0.5")
@@ -47,6 +50,7 @@ async def test_a_reversal_overdraws_and_stops_every_withdrawal(tmp_path):
         assert await refusal(d.staff("ReleasePayouts", **seen)) == "CONFLICT"
 
 
+@pytest.mark.promise("back-office/funding.md", "A reversed deposit that returns needs a review")
 async def test_a_deposit_that_is_reported_again_needs_a_review(tmp_path):
     async with funded(tmp_path) as d:
         for status, state, cash in (
@@ -67,6 +71,10 @@ async def test_a_deposit_that_is_reported_again_needs_a_review(tmp_path):
         assert await d.cash() == "5"
 
 
+@pytest.mark.promise(
+    "back-office/funding.md",
+    "No transfer gets around the stop; a reversal needs the second approver",
+)
 @pytest.mark.slow
 async def test_staff_reverse_a_wire_and_no_transfer_gets_around_the_stop(tmp_path):
     async with funded(tmp_path, "identity", config={"identity": {"sub_accounts_max": 1}}) as d:

@@ -81,6 +81,9 @@ async def test_only_a_restore_to_the_snapshot_rebooks_from_the_surviving_store(t
         assert (await d.booked(), d.wallet.paid()) == ("1", ["1.9"])
 
 
+@pytest.mark.promise(
+    "back-office/funding.md", "A store that outlives a disk snapshot pauses withdrawals"
+)
 async def test_another_services_store_pauses_withdrawals_once(tmp_path):
     async with funded(tmp_path, "clearing") as d:
         await d.wire("100")
@@ -99,6 +102,9 @@ async def test_another_services_store_pauses_withdrawals_once(tmp_path):
         del d.v.host.runners["clearing"]
 
 
+@pytest.mark.promise(
+    "back-office/funding.md", "A custodian's balance reveals a disk snapshot before a payout"
+)
 @pytest.mark.parametrize(("deposited", "alarm"), [(0, "lacks 1.9 BTC"), (5, "payouts of BTC wait")])
 async def test_the_custodians_balance_is_checked_before_the_first_payout(
     tmp_path, deposited, alarm
@@ -172,6 +178,9 @@ async def test_only_a_release_accepts_a_new_difference_after_a_start(tmp_path):
         await d.reaches(key, "completed")
 
 
+@pytest.mark.promise(
+    "back-office/funding.md", "An automatic custodian is asked before every hand-over and refund"
+)
 async def test_no_withdrawal_is_refunded_or_sent_before_its_custodian_has_answered(tmp_path):
     async with funded(tmp_path) as d:
         await d.report(incoming("a", "16"))
@@ -191,6 +200,7 @@ async def test_no_withdrawal_is_refunded_or_sent_before_its_custodian_has_answer
         assert (await d.booked(), "BTC, USD are paused" in alarms(d)) == ("4", True)
 
 
+@pytest.mark.promise("back-office/funding.md", "A return from a memory snapshot holds payouts")
 @pytest.mark.parametrize("who_notices", ["funding", "the node"])
 async def test_a_return_from_a_memory_snapshot_holds_payouts(tmp_path, monkeypatch, who_notices):
     async with funded(tmp_path) as d:
@@ -211,6 +221,10 @@ async def test_a_return_from_a_memory_snapshot_holds_payouts(tmp_path, monkeypat
         d.v.host.runners["funding"].error = None  # it has restarted itself
 
 
+@pytest.mark.promise(
+    "back-office/funding.md",
+    "After a start of the whole venue, manual payouts and refunds wait for staff",
+)
 async def test_staff_confirm_the_banks_payments_after_a_start_of_the_whole_venue(tmp_path):
     async with funded(tmp_path) as d:
         await d.wire("7060")
@@ -242,6 +256,10 @@ async def test_a_lost_address_refunds_nothing_after_a_start_of_the_whole_venue(t
         assert await d.booked("USD") == "100"
 
 
+@pytest.mark.promise(
+    "back-office/funding.md",
+    "After a disk snapshot, an automatic custodian is asked about each open payout",
+)
 @pytest.mark.parametrize("was_paid", [False, True])
 async def test_the_custodian_is_asked_about_each_open_payout(tmp_path, was_paid):
     async with funded(tmp_path, "clearing") as d:

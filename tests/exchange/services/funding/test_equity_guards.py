@@ -95,6 +95,7 @@ async def test_only_the_new_edition_refuses_a_transfer_from_a_fund(tmp_path):
         await needs_a_move(transfer(desk.admin, "mm2", "bob", "USD"))
 
 
+@pytest.mark.promise("back-office/custody.md", "A failed deposit that completes goes to review")
 async def test_only_the_new_edition_reopens_a_failed_deposit(tmp_path):
     async with funded(tmp_path) as d:
         await d.admin.set_edition("0.3")
@@ -104,6 +105,10 @@ async def test_only_the_new_edition_reopens_a_failed_deposit(tmp_path):
         assert (await d.report(incoming("a", "5"))).state == "review"
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md",
+    "Without the solvency test, a stop stays while equity is negative",
+)
 @pytest.mark.parametrize("way_out", ["release", "capital"])
 async def test_a_stop_outlasts_its_shortfall_while_equity_is_negative(tmp_path, way_out):
     async with funded(tmp_path, "clearing", check_solvency=False) as d:
@@ -158,6 +163,7 @@ async def test_play_money_is_not_spared_once_its_asset_is_real(tmp_path):
             await move(d, "bob alice 1")
 
 
+@pytest.mark.promise("back-office/reconciliation.md", "Play money in a real asset is a shortfall")
 async def test_a_customers_play_money_is_a_shortfall_once_its_asset_is_real(tmp_path):
     async with funded(tmp_path, "clearing", sandbox=True) as d:
         await d.terms(custodian="sandbox")
@@ -187,6 +193,7 @@ async def test_a_payout_that_is_not_in_the_ledger_yet_is_not_spared_again(tmp_pa
             await d.review(second, "approve")
 
 
+@pytest.mark.promise("back-office/reconciliation.md", "A silent custodian needs a statement")
 async def test_a_custodian_that_never_answered_needs_a_statement(tmp_path):
     async with funded(tmp_path, "clearing", reconcile_s=0.05) as d:
         await d.report(incoming("a", "10"))
@@ -195,6 +202,7 @@ async def test_a_custodian_that_never_answered_needs_a_statement(tmp_path):
         await eventually(lambda: not alarms(d))
 
 
+@pytest.mark.promise("back-office/reconciliation.md", "A lasting `unclear` raises an alarm")
 async def test_a_difference_that_stays_unclear_raises_an_alarm(tmp_path):
     async with funded(tmp_path, "clearing", reconcile_s=0.05) as d:
         await d.report(incoming("a", "10", status="pending"))

@@ -47,6 +47,7 @@ def findings(d):
     return [x.problem for x in review(d.v.context("funding")) if x.check == "rollback"]
 
 
+@pytest.mark.promise("back-office/funding.md", "A lost payout is found by its id")
 @pytest.mark.parametrize("is_old_edition", [False, True])
 async def test_each_lost_payout_stops_payouts_until_it_is_booked_or_released(
     tmp_path, is_old_edition
@@ -81,6 +82,9 @@ async def is_noted(d, key, text):
     return text in (await d.staff("ListWithdrawals", ids=[key])).payments[0].note
 
 
+@pytest.mark.promise(
+    "back-office/funding.md", "A claim finds a lost payout of the manual custodian"
+)
 async def test_a_claim_must_name_the_banks_newest_payout(tmp_path):
     async with funded(tmp_path) as d:
         await d.wire("100")

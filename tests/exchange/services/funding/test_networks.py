@@ -261,6 +261,9 @@ async def test_a_return_from_a_memory_snapshot_holds_a_list(tmp_path, monkeypatc
         assert await address_of(d, "ann") == OWN[0]
 
 
+@pytest.mark.promise(
+    "back-office/custody.md", "The log alone links no imported address to an account"
+)
 @pytest.mark.slow
 @pytest.mark.parametrize("has_key", [False, True])
 async def test_only_a_secret_links_the_log_to_an_address(tmp_path, has_key):
@@ -301,6 +304,7 @@ async def test_a_list_from_before_a_restore_brings_back_only_its_assignments(tmp
         assert await refusal(address_of(d, "dee")) == "FAILED_PRECONDITION"
 
 
+@pytest.mark.promise("back-office/custody.md", "An imported address is never given to two accounts")
 @pytest.mark.slow
 @pytest.mark.parametrize("lost", ["nothing", "store", "log", "both"])
 async def test_an_address_is_never_given_to_two_accounts(tmp_path, lost):

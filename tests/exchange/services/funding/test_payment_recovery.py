@@ -18,6 +18,7 @@ from tests.waiting import eventually
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.promise("back-office/funding.md", "Balances are right after losing log, store or both")
 @pytest.mark.parametrize("lost", ["log", "store", "log and store"])
 async def test_a_restore(tmp_path, lost):
     async with funded(tmp_path) as d:
@@ -76,6 +77,11 @@ def alarm(d):
     return d.v.context("funding").alarms.get("reconcile", "")
 
 
+@pytest.mark.promise("reference/backup.md", "Withdrawals stay paused")
+@pytest.mark.promise("back-office/custody.md", "A callback debits a withdrawal that a restore lost")
+@pytest.mark.promise(
+    "back-office/funding.md", "A restore pauses withdrawals until staff resume them"
+)
 async def test_nothing_is_paid_after_a_whole_restore_until_an_operator_resumes(tmp_path):
     async with funded(tmp_path) as d:
         v, folder = d.v, d.v.context("funding").data_dir
@@ -110,6 +116,7 @@ async def test_nothing_is_paid_after_a_whole_restore_until_an_operator_resumes(t
         assert (alarm(d), await paused(d), d.wallet.paid()) == ("", ["ETH"], ["1.9", "0.9"])
 
 
+@pytest.mark.promise("back-office/funding.md", "Unreadable terms are paused once repaired")
 @pytest.mark.parametrize("repair", ["record put", "record delete, funding set"])
 async def test_terms_that_were_unreadable_at_a_fork_are_paused_once_repaired(tmp_path, repair):
     async with funded(tmp_path) as d:
@@ -170,6 +177,7 @@ async def test_an_instruction_that_never_arrived_is_not_repeated_after_a_fork(tm
         await d.reaches(key, "completed")
 
 
+@pytest.mark.promise("back-office/funding.md", "A restore of another shard pauses withdrawals")
 @pytest.mark.parametrize("is_seen", [True, False])
 async def test_a_fork_of_another_shard_pauses_withdrawals(tmp_path, is_seen):
     async with funded(tmp_path, rig=sharded) as d:
@@ -200,6 +208,7 @@ async def test_a_fork_from_before_the_first_asset_pauses_nothing(tmp_path):
         assert not v.context("funding").alarms
 
 
+@pytest.mark.promise("back-office/funding.md", "A debt bars the hand-over")
 async def test_an_approved_withdrawal_waits_if_reconciling_reveals_a_debt(tmp_path):
     async with funded(tmp_path, reconcile=False) as d:  # or the report would pause everything
         await d.wire("100")
@@ -211,6 +220,7 @@ async def test_an_approved_withdrawal_waits_if_reconciling_reveals_a_debt(tmp_pa
         await d.review(key, "claim")
 
 
+@pytest.mark.promise("back-office/funding.md", "A lost account's money waits for staff")
 async def test_a_lost_accounts_deposit_does_not_go_to_a_namesake_unasked(tmp_path):
     async with funded(tmp_path) as d:
         v, point = d.v, d.v.fork_point()
@@ -226,6 +236,8 @@ async def test_a_lost_accounts_deposit_does_not_go_to_a_namesake_unasked(tmp_pat
         assert (await v.admin.portfolios("bob", account="new"))[0].balances[0].cash == "3"
 
 
+@pytest.mark.promise("back-office/funding.md", "A withdrawal collects from all shards")
+@pytest.mark.promise("back-office/liabilities.md", "All shards count")
 async def test_a_withdrawal_and_a_proof_cover_all_shards(tmp_path):
     async with funded(tmp_path, rig=sharded) as d:
         await d.report(incoming("a", "10"))

@@ -26,6 +26,10 @@ async def d(tmp_path):
         yield desk
 
 
+@pytest.mark.promise(
+    "back-office/custody.md", "Only a signed, recent and confirmed report credits, and only once"
+)
+@pytest.mark.promise("back-office/funding.md", "A small deposit waits for review")
 async def test_only_a_genuine_confirmed_report_credits_and_only_once(d):
     await d.terms(confirmations=2, deposit_fee="0.01", deposit_min="0.5")
     good = incoming("tx:0", "5", confirmations=2)
@@ -55,6 +59,10 @@ async def test_only_a_genuine_confirmed_report_credits_and_only_once(d):
     assert await d.cash() == "5.09"
 
 
+@pytest.mark.promise(
+    "back-office/funding.md",
+    "Minimum, decimals and daily limit hold; a retry pays once; refunds include the fee",
+)
 async def test_limits_hold_against_concurrent_requests_and_retries(d):
     await d.terms(daily_limit="7", withdrawal_min="0.5")
     await d.report(incoming("a", "10"))
@@ -89,6 +97,10 @@ async def test_limits_hold_against_concurrent_requests_and_retries(d):
     assert await d.booked() == "3"
 
 
+@pytest.mark.promise(
+    "back-office/custody.md",
+    "`send` is repeated; only a confirmed cancel refunds; `failed` after `completed` conflicts",
+)
 async def test_a_withdrawal_without_an_answer_is_neither_refunded_nor_paid_again(d):
     await d.report(incoming("a", "10"))
     d.wallet.is_mute = True
@@ -118,6 +130,11 @@ async def test_a_fenced_withdrawal_is_an_error_that_names_the_event(d):
     assert refused.value.reason == "AWAITS_CLEARING"
 
 
+@pytest.mark.promise(
+    "back-office/funding.md",
+    "Withdrawals obey codes, scopes and the address delay; those of brokers and staff need a "
+    "review",
+)
 async def test_who_may_withdraw(tmp_path):
     async with funded(tmp_path, "identity") as d:
         v = d.v
@@ -187,6 +204,11 @@ async def test_the_proceeds_of_an_uncovered_sale_cannot_leave(d):
         await d.withdraw("1000", d.admin, asset="USD", member="bob")
 
 
+@pytest.mark.promise(
+    "back-office/funding.md",
+    "A manual payment is claimed once, a reference credits once, and erasure waits for open "
+    "payments",
+)
 @pytest.mark.slow
 async def test_staff_pay_by_hand_with_exctl_and_clearing_agrees(tmp_path):
     async with funded(tmp_path, "clearing") as d:
@@ -219,6 +241,9 @@ async def test_staff_pay_by_hand_with_exctl_and_clearing_agrees(tmp_path):
         assert "home" not in await run("withdrawal list") + await run("withdrawal allowed ANN")
 
 
+@pytest.mark.promise(
+    "back-office/funding.md", "Terms and settlements wait for a second approver; a pause does not"
+)
 async def test_rest_and_a_second_approver(tmp_path):
     async with funded(tmp_path, rig=web_venue) as d:
         ann, guest = await d.v.http(token=d.token), await d.v.http()
@@ -256,6 +281,9 @@ async def test_rest_and_a_second_approver(tmp_path):
         )
 
 
+@pytest.mark.promise(
+    "back-office/funding.md", "The account's or the market's kill switch bars withdrawals"
+)
 @pytest.mark.parametrize(
     "target", [{"scope": "KILL_SCOPE_ACCOUNT", **ANN}, {"scope": "KILL_SCOPE_MARKET"}]
 )
@@ -272,6 +300,7 @@ async def test_a_kill_switch_stops_withdrawals_but_not_deposits(d, target):
     assert await d.booked("USD") == "190"
 
 
+@pytest.mark.promise("back-office/funding.md", "The venue's own money always needs a review")
 async def test_the_venues_own_money_always_needs_a_review(d):
     await d.report(incoming("a", "10"))
     (row,) = await d.v.context("funding").stores[0].rows(PAYMENTS.select())
@@ -279,6 +308,7 @@ async def test_the_venues_own_money_always_needs_a_review(d):
     await d.reaches(await d.withdraw("1"), "review")
 
 
+@pytest.mark.promise("back-office/funding.md", "An insurance fund always needs a review")
 @pytest.mark.slow
 async def test_so_does_an_insurance_funds(d):
     await d.report(incoming("a", "10"))

@@ -31,6 +31,7 @@ async def copy_store(d, source, target):
     await d.v.restart("funding")
 
 
+@pytest.mark.promise("back-office/funding.md", "Removed addresses do not return with an old store")
 async def test_an_old_store_loses_exactly_the_removed_addresses(tmp_path):
     async with funded(tmp_path) as d:
         await d.wire("100")
@@ -55,6 +56,7 @@ async def test_an_old_store_loses_exactly_the_removed_addresses(tmp_path):
         await d.review(key, "claim")
 
 
+@pytest.mark.promise("back-office/funding.md", "Erased details do not return with an old store")
 async def test_an_old_store_is_erased_again(tmp_path):
     async with funded(tmp_path) as d:
         await d.report(incoming("a", "10"))
@@ -69,6 +71,7 @@ async def test_an_old_store_is_erased_again(tmp_path):
         assert not [x for x in store.glob("store.*") if b"Smith" in x.read_bytes()]
 
 
+@pytest.mark.promise("back-office/funding.md", "Removing an address stops unsent withdrawals")
 async def test_a_removal_ends_the_payouts_that_the_custodian_has_not_received(tmp_path):
     async with funded(tmp_path) as d:
         await d.report(incoming("a", "10"))

@@ -8,6 +8,7 @@ from exchange.client import ClientError
 from tests.exchange.services.funding.rig import ANN, funded
 
 
+@pytest.mark.promise("back-office/funding.md", "A KYC block bars approval, but not rejection")
 async def test_it_cannot_be_approved_until_the_hold_ends(tmp_path):
     async with funded(tmp_path, "identity") as d:
         await d.wire("100")

@@ -18,6 +18,7 @@ from tests.shard_rig import sharded
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.promise("back-office/funding.md", "Money that exists on two shards holds payouts")
 @pytest.mark.parametrize("lost", ["a transfer", "a move"])
 async def test_nothing_is_paid_after_a_shard_came_back_from_a_disk_snapshot(tmp_path, lost):
     async with funded(tmp_path, rig=sharded) as d:

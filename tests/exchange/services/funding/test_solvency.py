@@ -29,6 +29,10 @@ async def approved(d, amount, *by, **more):
     return key
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md",
+    "A deficit stops payouts until released, and again if it outgrows the release",
+)
 async def test_a_booked_loss_beyond_equity_stops_payouts_until_a_release(tmp_path, monkeypatch):
     async with funded(tmp_path, "clearing") as d:
         await d.report(incoming("a", "100000"))
@@ -61,6 +65,7 @@ async def test_a_booked_loss_beyond_equity_stops_payouts_until_a_release(tmp_pat
             await d.staff("ReleasePayouts", target="BTC", version=stop.version, up_to="40020")
 
 
+@pytest.mark.promise("back-office/reconciliation.md", "A shortfall within equity only warns")
 async def test_a_shortfall_only_warns_while_equity_covers_it(tmp_path):
     async with funded(tmp_path, "clearing") as d:
         await unapproved(d, "SetOwnAccount", owner="bob")
@@ -89,6 +94,10 @@ async def test_a_shortfall_only_warns_while_equity_covers_it(tmp_path):
         assert "shortfall" not in alarms(d)
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md",
+    "Capital ends a stop; nothing is handed over while clearing is down",
+)
 async def test_payouts_wait_for_capital_and_for_clearing(tmp_path, monkeypatch):
     async with funded(tmp_path, "clearing") as d:
         await d.report(incoming("a", "10"))

@@ -154,6 +154,9 @@ class Traffic:
         await step(partial(d.wire, "100", f"wire {n}"))
 
 
+@pytest.mark.promise(
+    "back-office/funding.md", "A store that goes back pays, refunds and credits once"
+)
 @pytest.mark.slow
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("seed", range(4))

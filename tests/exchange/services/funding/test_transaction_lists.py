@@ -27,6 +27,9 @@ def flight(line):
     return InFlightPayment(line.payment.id, line.amount)
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md", "With a list of transactions, payments in flight hide no loss"
+)
 @pytest.mark.parametrize(("missing", "result"), [(0, "explained"), (234_567, "shortfall")])
 def test_thirty_wires_in_flight_hide_no_loss(missing, result):
     wires = [wire(n, 10_000 + 7**n % 890_000) for n in range(30)]
@@ -159,6 +162,9 @@ def test_an_incomplete_or_ambiguous_file_is_refused(tmp_path, problem):
         read(tmp_path, BAD_FILES[problem])
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md", "A withdrawal that a list shows as paid cannot be claimed"
+)
 @pytest.mark.slow
 async def test_a_list_shows_which_wires_were_paid(tmp_path):
     async with funded(tmp_path, "clearing") as d:

@@ -42,6 +42,7 @@ async def is_barred(d, key, why):
         await d.review(key, "claim")
 
 
+@pytest.mark.promise("back-office/funding.md", "The sandbox pays, fails or sticks by address")
 async def test_the_sandbox_follows_the_address(d):
     await d.terms(asset="ETH", custodian="sandbox")
     await call(d.ann, "CreateDeposit", asset="ETH", amount="5")
@@ -52,6 +53,7 @@ async def test_the_sandbox_follows_the_address(d):
     assert (unpaid.address, await d.booked("ETH")) == ("stuck1", "3")
 
 
+@pytest.mark.promise("back-office/funding.md", "Requests keep their custodian, network and fee")
 async def test_a_request_keeps_its_terms_and_a_new_network_needs_new_addresses(d):
     key = await d.withdraw("5")
     await d.terms(custodian="sandbox", network="OTHER", withdrawal_fee="0.5")
@@ -62,11 +64,13 @@ async def test_a_request_keeps_its_terms_and_a_new_network_needs_new_addresses(d
     assert (d.wallet.orders[key]["network"], d.wallet.paid()) == ("BTC", ["4.9"])
 
 
+@pytest.mark.promise("back-office/funding.md", "The auto limit counts the day's total")
 async def test_the_auto_limit_counts_the_days_total(d):
     for amount, state in (("2", "completed"), ("1", "completed"), ("0.2", "review")):
         await d.reaches(await d.withdraw(amount), state)
 
 
+@pytest.mark.promise("back-office/funding.md", "`--allow-list-only` binds everybody")
 async def test_allow_list_only_binds_staff_too(d):
     await d.withdraw("1", d.admin, address="new", **ANN)
     await d.terms(allow_list_only=True)
@@ -74,6 +78,7 @@ async def test_allow_list_only_binds_staff_too(d):
         await d.withdraw("1", d.admin, address="new", **ANN)
 
 
+@pytest.mark.promise("back-office/funding.md", "A pause stops requests, credits and hand-overs")
 async def test_a_pause_stops_requests_credits_and_hand_overs(d):
     key = await approved(d)
     await d.terms(deposits_paused=True)
@@ -84,6 +89,7 @@ async def test_a_pause_stops_requests_credits_and_hand_overs(d):
         await d.wire("1", "another")
 
 
+@pytest.mark.promise("back-office/funding.md", "Reserved and held money cannot leave")
 async def test_reserved_and_held_money_stays(d):
     await d.ann.submit_order("ABC", "buy", 1, "99")
     await d.admin.set_withdrawal_hold("alice", "BTC", "9", account="ann")
@@ -91,6 +97,9 @@ async def test_reserved_and_held_money_stays(d):
         assert await refusal(d.withdraw("2", asset=asset)) == "INSUFFICIENT_BALANCE"
 
 
+@pytest.mark.promise(
+    "back-office/funding.md", "A disabled account or a member's kill switch bars withdrawals"
+)
 async def test_a_disabled_account_and_a_members_kill_switch_bar_withdrawals(d):
     key, in_review = await approved(d), await d.withdraw("5")
     await d.admin.update_account("alice", "ann", "disabled")
@@ -102,6 +111,7 @@ async def test_a_disabled_account_and_a_members_kill_switch_bar_withdrawals(d):
     await is_barred(d, key, "kill switch")
 
 
+@pytest.mark.promise("back-office/funding.md", "A margin call bars withdrawals")
 async def test_a_margin_call_bars_withdrawals(d):
     key, limits = await approved(d), AccountLimits(account_type="ACCOUNT_TYPE_MARGIN")
     await d.admin.set_account_limits("alice", "ann", limits)
@@ -118,6 +128,10 @@ async def test_a_margin_call_bars_withdrawals(d):
     await is_barred(d, key, "owes USD")
 
 
+@pytest.mark.promise(
+    "back-office/funding.md",
+    "Traders and sub-accounts cannot withdraw; no authenticator means review",
+)
 @pytest.mark.slow
 async def test_traders_sub_accounts_and_users_without_an_authenticator(tmp_path):
     async with funded(tmp_path, "identity", config={"identity": {"sub_accounts_max": 1}}) as d:
@@ -135,6 +149,7 @@ async def test_traders_sub_accounts_and_users_without_an_authenticator(tmp_path)
         await d.reaches(await d.withdraw("1", session), "review")
 
 
+@pytest.mark.promise("back-office/funding.md", "Requests and addresses are bounded")
 async def test_an_accounts_requests_and_addresses_are_bounded(d, monkeypatch):
     for name, most in (("OPEN_MAX", 1), ("DAILY_MAX", 2), ("ADDRESSES_MAX", 3)):
         monkeypatch.setattr(customer_requests, name, most)
@@ -148,6 +163,9 @@ async def test_an_accounts_requests_and_addresses_are_bounded(d, monkeypatch):
             await d.staff("AddWithdrawalAddress", asset="BTC", address=address, **ANN)
 
 
+@pytest.mark.promise(
+    "back-office/funding.md", "A stopped account can trade, and its deposit can be corrected"
+)
 async def test_a_stopped_account_can_trade_and_its_deposit_can_be_corrected(d):
     (wire,) = (await d.staff("ListDeposits", asset="USD")).payments
     await d.settle(wire.id, "reversed")
@@ -160,6 +178,7 @@ async def test_a_stopped_account_can_trade_and_its_deposit_can_be_corrected(d):
         await d.withdraw("1")
 
 
+@pytest.mark.promise("back-office/funding.md", "Customers hear of requests, outcomes and reversals")
 @pytest.mark.slow
 async def test_the_customer_hears_of_requests_outcomes_and_reversals(tmp_path):
     async with public_rig.public_venue(tmp_path) as v:
@@ -172,6 +191,8 @@ async def test_the_customer_hears_of_requests_outcomes_and_reversals(tmp_path):
         await v.mail.take(public_rig.EMAIL, "Deposit of 9000 USD reversed")
 
 
+@pytest.mark.promise("back-office/funding.md", "A withdrawal needs every shard up")
+@pytest.mark.promise("back-office/reconciliation.md", "A run needs every shard up")
 @pytest.mark.slow
 async def test_withdrawals_and_reconciliation_need_every_shard(tmp_path):
     async with funded(tmp_path, "clearing", rig=sharded) as d:
@@ -192,6 +213,7 @@ async def test_withdrawals_and_reconciliation_need_every_shard(tmp_path):
         await call(d.v.client(token=token), "ReviewPayment", id=key, decision="claim")
 
 
+@pytest.mark.promise("back-office/funding.md", "A lost address refunds only an unsent withdrawal")
 @pytest.mark.slow
 async def test_a_withdrawal_whose_address_is_lost_is_refunded_only_if_unsent(d, tmp_path):
     await copy_store(d, store := d.v.context("funding").data_dir, tmp_path / "old")
@@ -204,6 +226,7 @@ async def test_a_withdrawal_whose_address_is_lost_is_refunded_only_if_unsent(d, 
     assert await d.booked("USD") == "90"
 
 
+@pytest.mark.promise("back-office/funding.md", "Staff can settle a doubtful withdrawal as unsent")
 @pytest.mark.slow
 async def test_staff_return_a_doubtful_withdrawal_to_review(d):
     key = await approved(d)
@@ -214,6 +237,10 @@ async def test_staff_return_a_doubtful_withdrawal_to_review(d):
     assert await d.booked("USD") == "90"
 
 
+@pytest.mark.promise(
+    "back-office/funding.md",
+    "Postings and held requests in the log hold no address, note or reference",
+)
 async def test_no_details_enter_the_log_even_with_a_request_for_approval(d):
     private = {"asset": "USD", "address": "Private 1", "memo": "Private 2"}
     await d.staff("AddWithdrawalAddress", label="Private 3", **private, **ANN)

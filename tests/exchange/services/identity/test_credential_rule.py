@@ -102,6 +102,10 @@ async def with_second_person(v, rpc, **fields):
     return await eventually(is_done)
 
 
+@pytest.mark.promise(
+    "back-office/funding.md",
+    "Changed credentials hold withdrawals; a staff-added address takes two and is mailed",
+)
 async def test_every_credential_that_staff_change_takes_two_is_mailed_and_holds_withdrawals(v):
     key = (await new_key(v, "trade")).token.partition(":")[0]
     await held_and_mailed(v, "API key was created")
@@ -135,6 +139,7 @@ async def test_every_credential_that_staff_change_takes_two_is_mailed_and_holds_
     assert all(proposal in notes for proposal in (OTHER, "USD to PRIVATE-12345678"))
 
 
+@pytest.mark.promise("venue/security.md", "A changed credential is mailed and holds withdrawals")
 @pytest.mark.slow
 async def test_every_credential_that_a_customer_changes_needs_a_code_and_holds_withdrawals(
     v, monkeypatch
@@ -184,6 +189,7 @@ async def test_every_credential_that_a_customer_changes_needs_a_code_and_holds_w
     await held_and_mailed(v, "mail address was changed")
 
 
+@pytest.mark.promise("venue/security.md", "One admin cannot act for a customer or pay itself")
 @pytest.mark.parametrize("edition", ["0.3", "0.4"])
 async def test_one_admin_cannot_act_for_a_customer_or_pay_itself(v, edition):
     await v.admin.set_edition(edition)
@@ -220,6 +226,7 @@ async def aged(v, namespace, key, field, seconds):
     await v.context("identity").sync()
 
 
+@pytest.mark.promise("venue/security.md", "A session alone creates no key")
 async def test_a_session_alone_makes_no_key_and_silences_no_withdrawal(v):
     await v.own.post("/me/confirm", {"code": v.person.recovery_codes[0]}, status=400)
     for _ in range(2):
@@ -261,6 +268,7 @@ async def test_support_replaces_a_lost_phone_without_seeing_a_secret(v):
     await v.guest.post("/auth/sign-in", {"user": EMAIL, **await both_factors(v)}, status=401)
 
 
+@pytest.mark.promise("venue/security.md", "Common passwords are refused")
 @pytest.mark.slow
 async def test_common_passwords_are_refused_and_sessions_are_listed(v):
     await v.guest.post("/auth/sign-up", {"email": OTHER})

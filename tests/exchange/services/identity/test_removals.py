@@ -16,6 +16,9 @@ from tests.exchange.services.identity.public_rig import both_factors, public_ven
 from tests.exchange.services.identity.sign_in.test_passkeys import add, sign_in
 
 
+@pytest.mark.promise(
+    "venue/security.md", "A removed passkey or document does not return with an old store"
+)
 @pytest.mark.slow
 async def test_an_old_store_brings_back_no_removed_passkey_or_document(tmp_path):
     async with public_venue(tmp_path) as v:

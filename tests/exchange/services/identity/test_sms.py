@@ -113,6 +113,7 @@ async def test_only_a_confirmed_number_gets_its_chosen_notices(tmp_path):
         assert {row.phone for row in await store.rows(SMS_USAGE.select())} == {""}
 
 
+@pytest.mark.promise("venue/security.md", "SMS is limited per user, number and venue")
 @pytest.mark.long
 async def test_limits_hold_per_user_number_and_venue_also_after_a_restart(tmp_path, monkeypatch):
     monkeypatch.setattr(sms_limits, "DAILY_CODES_MAX", 2)

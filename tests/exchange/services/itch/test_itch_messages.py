@@ -55,6 +55,7 @@ class Sender:
         return self(SetPhase(1, phase, self.run.request_id(), "op"))
 
 
+@pytest.mark.promise("venue/security.md", "Hidden quantity stays out of the order feed")
 def test_reserve_and_hidden_quantity_show_only_when_traded():
     send = Sender()
     assert send(with_terms(sell(1, "ice", 50, 100 * USD), display_qty=10)) == "A10"

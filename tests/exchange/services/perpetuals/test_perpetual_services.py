@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from exchange.model.units import CASH_SCALE
 from exchange.services.funding.liabilities.sum_tree import verify
 from tests.exchange.services.algos.test_routed_orders import routing
@@ -40,6 +42,9 @@ async def test_fix_and_the_order_to_trade_report(tmp_path):
         await quiet.expect_nothing_more()
 
 
+@pytest.mark.promise(
+    "back-office/liabilities.md", "Perpetuals count at the mark, and a deficit as zero"
+)
 async def test_liabilities_are_at_the_mark_and_a_deficit_stays_in_its_pool(tmp_path):
     async with funded(tmp_path) as d:
         await list_perpetual(d.admin)

@@ -55,6 +55,7 @@ async def lose_a_tail(tmp_path, url="", *, is_offline=False):
         assert all(one.lag_events < 1000 for one in await v.admin.services())
 
 
+@pytest.mark.promise("reference/disaster-recovery.md", "Surviving services rewind")
 @pytest.mark.parametrize("is_offline", [False, pytest.param(True, marks=slow)])
 async def test_every_service_has_the_trades_of_the_new_history(tmp_path, is_offline):
     await lose_a_tail(tmp_path, is_offline=is_offline)

@@ -155,6 +155,7 @@ async def test_a_case_outlives_its_events_and_an_untouched_alert_does_not(tmp_pa
         assert lost.explanation.startswith("These events were lost")
 
 
+@pytest.mark.promise("reference/backup.md", "A surviving `identity` store repeats revocations")
 async def test_identity_repeats_restrictions_and_gives_no_profile_to_a_new_owner(tmp_path):
     async with venue(tmp_path, "identity", secure=True) as v:
 
@@ -212,6 +213,9 @@ async def test_an_algo_that_was_canceled_in_the_lost_tail_does_not_trade_again(t
         assert await refusal(algos.call("GetParent", parent_id=lost)) == "NOT_FOUND"
 
 
+@pytest.mark.promise(
+    "reference/backup.md", "Members' and staff's keys wait until revocations are repeated"
+)
 async def test_no_revoked_key_works_before_identity_has_run(tmp_path):
     async with venue(tmp_path, "identity", secure=True) as v:
         stolen, kept = [await v.api_key("alice") for _ in range(2)]
@@ -256,6 +260,9 @@ async def test_a_revoked_service_key_changes_nothing_before_identity_has_run(tmp
         await v.client(token=kept).adjust_cash(*gift, reason="gift")
 
 
+@pytest.mark.promise(
+    "reference/backup.md", "Keys on other shards wait until revocations are repeated"
+)
 @pytest.mark.parametrize("restored", [["s1"], ["s1", "s2"]])
 async def test_no_revoked_key_works_on_another_shard_before_identity_has_run(tmp_path, restored):
     async with sharded(tmp_path, "identity", secure=True) as v:
@@ -284,6 +291,7 @@ async def works(client):
     return False
 
 
+@pytest.mark.promise("reference/backup.md", "Repairing a record undoes no revocation")
 async def test_a_revoked_key_does_not_work_after_the_repair_of_its_record(tmp_path):
     async with venue(tmp_path, "identity", secure=True) as v:
         key, secret = await v.api_key("alice")

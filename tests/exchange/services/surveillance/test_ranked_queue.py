@@ -87,6 +87,10 @@ async def test_a_closed_case_returns_only_with_new_evidence(tmp_path):
         assert "New evidence up to" in await exctl(v, "surveillance", "show", first.id)
 
 
+@pytest.mark.promise(
+    "back-office/surveillance.md",
+    "A day that surveillance could not score raises an alarm until it is scored",
+)
 @pytest.mark.slow
 async def test_a_day_without_a_shards_history_raises_an_alarm_until_it_is_scored(
     tmp_path, monkeypatch

@@ -143,6 +143,10 @@ async def disturb(v, chance):
             await v.s2.restart(NAME)
 
 
+@pytest.mark.promise(
+    "back-office/surveillance.md",
+    "Surveillance per shard finds what one copy finds, through restarts",
+)
 @pytest.mark.slow
 @pytest.mark.timeout(300)
 async def test_restarts_of_either_copy_give_the_alerts_of_one_spanning_copy(

@@ -102,6 +102,7 @@ async def test_a_key_is_needed_with_the_right_scope(rig):
     assert rig.context("web").announcements == [f"console: {rig.url}/"]
 
 
+@pytest.mark.promise("venue/security.md", "Host and Origin checks, strict CSP")
 async def test_host_origin_and_the_sign_in_link(tmp_path):
     listed = {"hosts": ["Venue.test:443"], "origins": ["https://app.test"]}
     async with web_venue(tmp_path, web=listed) as rig:
@@ -124,6 +125,7 @@ async def test_host_origin_and_the_sign_in_link(tmp_path):
         assert "unsafe" not in policy
 
 
+@pytest.mark.promise("venue/security.md", "Read and order rates are limited")
 async def test_too_many_requests_get_retry_after(tmp_path):
     async with web_venue(tmp_path, web={"read_rate": 1}) as rig:
         await rig.admin.set_member_limits("alice", MemberLimits(order_rate=1))

@@ -88,6 +88,7 @@ async def test_a_trade_reaches_every_channel(rig, alice, bob):
     assert (await sockets["trades"].next())["data"][0]["status"] == "BUSTED"
 
 
+@pytest.mark.promise("venue/security.md", "Revoking a key ends its WebSocket")
 async def test_a_stream_resumes_where_it_was_closed(rig, alice, bob):
     socket = await alice.socket()
     await bob.order("SELL", 10, 100)

@@ -5,10 +5,13 @@ from __future__ import annotations
 import time
 from types import SimpleNamespace
 
+import pytest
+
 from exchange.rpc.access import identities
 from tests.service_rig import refusal, venue
 
 
+@pytest.mark.promise("venue/security.md", "API secrets are not stored in plain")
 async def test_a_key_survives_a_restart_and_its_secret_is_not_stored(tmp_path):
     async with venue(tmp_path, secure=True) as v:
         key, secret = await v.api_key("alice")
@@ -21,6 +24,7 @@ async def test_a_key_survives_a_restart_and_its_secret_is_not_stored(tmp_path):
         assert secret.encode() not in state
 
 
+@pytest.mark.promise("venue/security.md", "Keys have scopes, expiry and allow-lists")
 async def test_expiry_rotation_scopes_and_allow_lists(tmp_path, monkeypatch):
     async with venue(tmp_path) as v:
 
@@ -69,6 +73,7 @@ async def test_a_broker_manages_only_its_own_traders_and_investors(tmp_path):
             assert await refusal(call) in {"PERMISSION_DENIED", "NOT_FOUND"}
 
 
+@pytest.mark.promise("venue/security.md", "Removing a user ends its gRPC streams")
 async def test_removing_a_user_ends_streams_and_a_namesake_inherits_nothing(tmp_path):
     async with venue(tmp_path, secure=True) as v:
         auditor = v.client(token=await v.user_token("a", "auditor"))
@@ -82,6 +87,7 @@ async def test_removing_a_user_ends_streams_and_a_namesake_inherits_nothing(tmp_
             assert await refusal(read(pages)) == "INVALID_TOKEN"
 
 
+@pytest.mark.promise("venue/security.md", "Public status has no order counts or host details")
 async def test_only_staff_see_open_orders_and_the_host(tmp_path):
     async with venue(tmp_path, secure=True) as v:
         await v.client("alice").submit_order("ABC", "buy", 1, "99")

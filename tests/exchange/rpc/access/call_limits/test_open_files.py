@@ -32,6 +32,7 @@ def test_a_node_takes_what_it_may_have(soft: int, hard: int, expected: tuple[int
     assert tuple(map(int, done.stdout.split())) == expected
 
 
+@pytest.mark.promise("venue/security.md", "Connections are limited")
 async def test_connections_beyond_the_bound_are_closed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(server_options, "connections_max", lambda: 2)
     async with Venue() as venue:  # has one

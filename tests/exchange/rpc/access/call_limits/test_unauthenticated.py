@@ -187,6 +187,7 @@ def tokens(tmp_path: Path) -> AuthConfig:
     return AuthConfig(mode="token", token_file=str(path))
 
 
+@pytest.mark.promise("venue/security.md", "Anonymous calls wait while members' pass")
 @pytest.mark.parametrize("metadata", [(), WRONG])
 async def test_members_pass_those_who_wait(tokens: AuthConfig, metadata: Any) -> None:
     """On the same connection even, and whatever strangers ask for."""

@@ -67,6 +67,7 @@ async def proven(desk):
     return json.loads(statement)["assets"]["USD"]["total"]
 
 
+@pytest.mark.promise("back-office/funding.md", "Fees reach `house:payment-fees`")
 async def test_payments_reach_custody_once_in_either_order_and_their_fees_the_statement(desk):
     await post(desk, "D1", "deposit", 1000)
     assert (await sheet_of(desk.admin, "USD"))[0] == {
@@ -279,6 +280,9 @@ async def open_positions(desk, **where):
     await perp.trade(desk.client("alice"), desk.client("bob"), 10, "100")
 
 
+@pytest.mark.promise(
+    "back-office/liabilities.md", "Totals equal the customer line, without own accounts and funds"
+)
 async def test_the_proof_equals_the_customer_line_also_while_a_pool_has_a_deficit(tmp_path):
     async with open_desk(tmp_path, "funding") as desk:
         await open_positions(desk)

@@ -21,6 +21,10 @@ from tests.waiting import eventually
 COIN = 10**18
 
 
+@pytest.mark.promise(
+    "back-office/liabilities.md",
+    "Every balance is included, with open withdrawals and without debts; a changed proof fails",
+)
 async def test_every_account_finds_its_balance_and_no_change_goes_unnoticed(tmp_path):
     async with funded(tmp_path, proofs_kept=1) as d:
 
@@ -59,6 +63,10 @@ async def test_every_account_finds_its_balance_and_no_change_goes_unnoticed(tmp_
             verify(forged, key)
 
 
+@pytest.mark.promise(
+    "back-office/liabilities.md",
+    "The documented format verifies; balances are split; `proof_hours` publishes",
+)
 async def test_a_scheduled_proof_verifies_by_the_documented_format_alone(tmp_path):
     def node(content, total):
         return hashlib.sha256(content).digest() + total.to_bytes(32)
@@ -91,6 +99,7 @@ async def test_a_scheduled_proof_verifies_by_the_documented_format_alone(tmp_pat
         assert total == 30 * COIN
 
 
+@pytest.mark.promise("back-office/liabilities.md", "No proof while funds change shards")
 @pytest.mark.slow
 async def test_no_proof_is_signed_if_funds_change_shards_meanwhile(tmp_path, monkeypatch):
     async with funded(tmp_path, rig=sharded) as d:

@@ -23,6 +23,9 @@ from tests.service_rig import venue
 from tests.waiting import eventually
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md", "Each result follows from the payments in flight"
+)
 @pytest.mark.parametrize(
     ("difference", "expected"),
     [
@@ -42,6 +45,9 @@ def test_verdicts(difference, expected):
     assert (result, "".join(one.id for one in used), rest) == expected
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md", "A statement is `unclear` or short as documented"
+)
 def test_a_statement_is_unclear_only_if_the_search_is_incomplete():
     later = [InFlightPayment(str(x), x) for x in (-1000, 700, -6100, -3000)]
     assert judge_difference(-8100, later, is_live=False) == ("shortfall", (), -8100)
@@ -55,6 +61,9 @@ def test_a_statement_is_unclear_only_if_the_search_is_incomplete():
     assert [rounding_of(x) for x in (0, 10**15, 10**15 + 1, -(10**17))] == [0, 9, 0, 999]
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md", "Other column names and number forms are read"
+)
 def test_statements_as_spreadsheets_save_them(tmp_path):
     file, head = tmp_path / "bank.csv", "Example Bank\r\nCurrency;Closing balance;As of\r\n"
     file.write_text(f"{head}EUR;1.250,50;31.01.2027\r\n", encoding="utf-8-sig")
@@ -87,6 +96,10 @@ async def waits(d, key):
     await eventually(is_noted)
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md",
+    "Without the solvency test, a shortfall stops payouts until released, and again if it grows",
+)
 @pytest.mark.slow
 async def test_a_shortfall_stops_payouts_until_it_is_accepted_or_gone(tmp_path):
     async with funded(tmp_path, "clearing", poll_s=3600, check_solvency=False) as d:
@@ -131,6 +144,9 @@ async def test_a_shortfall_stops_payouts_until_it_is_accepted_or_gone(tmp_path):
         assert await asked(d) == ("surplus", "6.75", "3")
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md", "The schedule finds the smallest loss, without false alarms"
+)
 @pytest.mark.slow
 async def test_the_schedule_raises_no_false_alarm_under_traffic(tmp_path, caplog):
     async with funded(tmp_path, "clearing", reconcile=True, reconcile_s=0.05) as d:
@@ -162,6 +178,10 @@ async def test_the_schedule_raises_no_false_alarm_under_traffic(tmp_path, caplog
         await eventually(lambda: "HTTP 503" in alarms(d).get("reconciliation", ""))
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md",
+    "A statement is all or nothing, counts for its day, and ends no later stop",
+)
 @pytest.mark.slow
 async def test_a_statement_is_compared_with_the_end_of_its_day(tmp_path):
     async with funded(tmp_path, "clearing", config={"clearing": {"sandbox": True}}) as d:
@@ -210,6 +230,9 @@ async def test_a_statement_is_compared_with_the_end_of_its_day(tmp_path):
         assert "matched" in await exctl(d.v, "funding", "reconciliations")
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md", "Unassigned money beyond equity is a shortfall"
+)
 @pytest.mark.slow
 async def test_money_booked_by_hand_is_not_paid_out_of_real_deposits(tmp_path):
     async with funded(tmp_path, "clearing") as d:
@@ -259,6 +282,10 @@ async def test_a_difference_that_counts_as_rounding_is_shown(tmp_path):
         assert "a difference of 0.000000000000000668 is taken as" in shown
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md",
+    "Balances compare to 15 digits; one person's statement ends no stop that needs two",
+)
 @pytest.mark.slow
 async def test_one_persons_statement_ends_no_stop_that_needs_two(tmp_path):
     async with funded(tmp_path, "clearing") as d:
@@ -279,6 +306,9 @@ async def test_one_persons_statement_ends_no_stop_that_needs_two(tmp_path):
         assert (row.result, row.stop) == ("matched", "")
 
 
+@pytest.mark.promise(
+    "back-office/funding.md", "An old store loses no stop and reuses no proof number"
+)
 @pytest.mark.slow
 async def test_an_old_store_hides_no_shortfall_and_repeats_no_proof_number(tmp_path):
     async with funded(tmp_path, "clearing") as d:
@@ -305,6 +335,9 @@ async def test_an_old_store_hides_no_shortfall_and_repeats_no_proof_number(tmp_p
         assert "bob/bob are no longer" in await exctl(d.v, "funding", "release", "bob")
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md", "A run fails if a custodian or clearing does not answer"
+)
 @pytest.mark.slow
 async def test_a_run_names_what_is_down(tmp_path, monkeypatch):
     async with funded(tmp_path, "clearing") as d:
@@ -317,6 +350,9 @@ async def test_a_run_names_what_is_down(tmp_path, monkeypatch):
         assert "clearing service gave no ledger: no answer" in shown
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md", "A surplus ends a stop only if staff ask the same source"
+)
 @pytest.mark.slow
 async def test_a_surplus_ends_a_stop_only_if_staff_ask_the_same_source(tmp_path):
     async with funded(tmp_path, "clearing", reconcile_s=0.05) as d:
@@ -335,6 +371,10 @@ async def test_a_surplus_ends_a_stop_only_if_staff_ask_the_same_source(tmp_path)
         assert not (await d.staff("ListPayoutStops")).stops
 
 
+@pytest.mark.promise(
+    "back-office/reconciliation.md",
+    "Network fees are booked; under edition 0.4, negative equity alone stops nothing",
+)
 @pytest.mark.slow
 async def test_negative_equity_alone_stops_no_payout_under_edition_0_4(tmp_path):
     async with funded(tmp_path, "clearing", rig=partial(venue, edition="0.4")) as d:

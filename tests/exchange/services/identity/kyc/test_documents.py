@@ -60,6 +60,9 @@ def test_other_types_are_refused(content):
         media_type_of(content)
 
 
+@pytest.mark.promise(
+    "venue/security.md", "KYC documents are encrypted, shown only to reviewers, audited and erased"
+)
 @pytest.mark.slow
 async def test_only_reviewers_see_a_document_which_is_encrypted_audited_and_erased(tmp_path):
     async with public_venue(tmp_path) as v:

@@ -130,6 +130,9 @@ async def test_a_customer_without_a_password_signs_in_withdraws_and_recovers(v):
     await sign_in(v, new)
 
 
+@pytest.mark.promise(
+    "venue/security.md", "A passkey's challenge works once, and only at the venue's origin"
+)
 async def test_a_challenge_works_once_and_only_at_the_venue_also_after_a_restart(v, monkeypatch):
     device = Device()
     await add(v, device)

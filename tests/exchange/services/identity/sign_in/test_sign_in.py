@@ -50,6 +50,7 @@ def test_codes_follow_rfc_6238_with_one_step_of_drift():
     assert steps == [1, 1, 0]
 
 
+@pytest.mark.promise("venue/security.md", "Sign-in needs TOTP, and is throttled")
 async def test_both_factors_are_needed_once_and_failures_are_throttled(v):
     def sign_in(password=PASSWORD, code=v.fresh, user="rita"):
         return call(v.guest, "SignIn", user=user, password=password, code=code)
@@ -81,6 +82,7 @@ async def test_failing_commits_lock_out_nobody_who_has_both_factors(v, monkeypat
     assert (await sign_in()).session.user == "rita"
 
 
+@pytest.mark.promise("venue/security.md", "A refresh token works once")
 async def test_reusing_a_refresh_token_ends_the_session(v):
     session = v.session
     guess = session.access_token.partition(":")[0] + ":a:b"

@@ -150,6 +150,7 @@ async def test_a_snapshot_of_one_copy_fits_the_diffs_of_another(tmp_path):
         assert {float(x): float(qty) for x, qty in bids.items() if float(qty)} == {2900: 1, 2800: 2}
 
 
+@pytest.mark.promise("venue/security.md", "Only a trusted proxy can forward an address")
 async def test_a_trusted_proxy_names_the_client(tmp_path):
     """The addresses are from the ranges for documentation, and appear only in headers."""
     web = {"trusted_proxies": ["127.0.0.1", "198.51.100.0/24"], "address_connections": 1}
