@@ -1,6 +1,7 @@
 """Find outside clients, servers and public test data.
 
-A missing one skips the test with the reason, and fails it in CI.
+A missing one skips the test with the reason, and fails it in CI. CI can install programs but not
+the data, so it also skips the tests of a data folder that is absent. A thorough run never does.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.effort import IN_CI
+from tests.effort import IN_CI, THOROUGH
 
 JUDGES = Path(__file__).parents[2] / ".judges"
 
@@ -49,6 +50,11 @@ def program(name, *folders):
 def public_data(name):
     """A file or folder of the public test data."""
     root = os.environ.get("LOCKSTEP_TEST_DATA")
-    if not root or not Path(root, name).exists():
-        missing(f"set LOCKSTEP_TEST_DATA to the folder that holds {name}")
+    folder = name.partition("/")[0]
+    if not root or not Path(root, folder).is_dir():
+        (missing if THOROUGH else pytest.skip)(
+            f"LOCKSTEP_TEST_DATA has no folder {folder}/; docs/internals/testing.md has its source"
+        )
+    if not Path(root, name).exists():
+        missing(f"{root} lacks {name}; docs/internals/testing.md has its source")
     return Path(root, name).resolve()
