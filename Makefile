@@ -42,17 +42,30 @@ SITE := env NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
 # These add network interfaces. Chromium then aborts its requests, so no browser runs beside them.
 HOSTS := tests/conformance/test_clocks.py tests/conformance/test_deployment.py \
   tests/conformance/test_chart_upgrades.py $(wildcard tests/conformance/test_runbooks*.py)
+NAMESPACES := tests/chaos/rig/test_namespaces.py tests/e2e/test_cluster_namespaces.py
 IMAGE := tests/conformance/test_image.py
+DAY := tests/e2e/test_trading_day.py
 # A second core compiles these and their libraries to bytecode while the demo trades its history.
 WARMED := web.app history.writer runtime.state.store_rewind clearing.api.servicer \
   fix.application.dispatcher identity.kyc.screening
 ARGS ?=
 PY ?=
 AREA :=
+SINCE :=
+MINUTES :=
 # Many tests wait for timers and disks, so it takes four workers to keep two cores busy.
 # Few of the quick ones do, and each worker costs a collection.
 JOBS ?= $(if $(filter test,$@),3,4)
 PYTEST = $(BIN)/python -m pytest -n $(JOBS) --dist worksteal
+CHANGES = --since="$(SINCE)" $(if $(MINUTES),--minutes=$(MINUTES))
+# $(call IN_TURNS,OPTIONS) runs the tests that can share the machine, then those that add network
+# interfaces, then the trading day alone. pytest exits with 5 if a turn has no test.
+IN_TURNS = failed=0; \
+  for turn in "-n 3 $(addprefix --ignore=,$(HOSTS) $(NAMESPACES) $(DAY) $(IMAGE))" \
+    "-n 2 $(HOSTS) $(NAMESPACES)" "-n 0 $(DAY)"; do \
+    $(BIN)/python -m pytest --dist worksteal $$turn $(1) $(ARGS) || [ $$? = 5 ] || failed=1; \
+  done; \
+  exit $$failed
 
 # Bytecode is kept, whatever the environment wants: without it each of the hundreds of processes
 # that the tests start would compile the whole program again, half a second each time.
@@ -77,13 +90,26 @@ wheel: $(ALL_PACKAGES) ## build a manylinux wheel with the native modules, and t
 	@ls -t dist/*.whl | sed -n '1,2s/^/wheel: /p'
 
 ##@ Check
-.PHONY: check-all guests test-releases test-root clients adversaries debian-packages sanitize-build sanitize-threads
-.PHONY: test test-rest test-full test-slow releases test-day judges conformance conformance-hosts image bots e2e-long bench sim outages chaos chaos-netns chaos-power fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
+.PHONY: check check-all guests test-changed test-optional test-required test-releases test-root adversaries debian-packages sanitize-build sanitize-threads
+.PHONY: test test-rest test-full test-slow releases test-day judges conformance conformance-hosts image bots e2e-long bench sim outages chaos chaos-netns chaos-power mutants fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
 test: $(STAMP) ## the quick tests; AREA=clearing runs all tests of an area instead
 	$(PYTEST) $(if $(AREA),--area="$(AREA)",--tier=quick) $(ARGS)
 
+check: ## before submitting: lint, test and test-changed; SINCE=commit
+	@tests/check
+
+test-changed: $(STAMP) judges ## the signature tests and all tests of the areas changed SINCE=commit, but for the quick ones
+	$(call IN_TURNS,--tier=rest --tier=required --tier=optional $(CHANGES))
+
 test-rest: $(STAMP) ## the tests of test-full that `make test` leaves out
 	$(PYTEST) --tier=rest $(ARGS)
+
+test-required: $(STAMP) judges ## the slow and outside tests that CI always runs: promises, core areas, releases, clients
+	$(call IN_TURNS,--tier=required)
+
+test-optional: $(STAMP) ## the other slow tests of the areas changed SINCE=commit; MINUTES=n sets a deadline
+	$(BIN)/python -m pytest -n 3 --dist worksteal --tier=optional $(CHANGES) \
+	  -m "slow and not (conformance or long or root)" $(ARGS) || [ $$? = 5 ]
 
 test-full: $(STAMP) ## all tests that need neither root, outside tools nor minutes
 	$(PYTEST) $(if $(AREA),--area="$(AREA)") $(ARGS)
@@ -91,19 +117,12 @@ test-full: $(STAMP) ## all tests that need neither root, outside tools nor minut
 test-slow: $(STAMP) ## long repetitions and multi-process runs
 	$(BIN)/python -m pytest -n 3 --dist worksteal -m slow $(ARGS)
 
-check-all: ## every check, for three hours; RESUME=1 leaves out those that have passed
+check-all: ## every check, for three hours; OLDEST=1 runs only the part that passed longest ago
 	@tests/check-all
 
-# Between the first and the latest release, SHORT=1 starts only the venues that were killed.
-# It upgrades a running cluster only from the latest, and leaves out the tests in LONGEST.
-BETWEEN = (test_venues or test_rolling_upgrade or test_paper_listings) and (0.2.0 or 0.3.0) \
-  or test_rolling_upgrade and 0.1.0
-LONGEST = test_make_demo or test_the_wheel_of_make_wheel or test_the_git_url \
-  or test_venues and 0.4.0-cold
 test-releases: releases ## the slow compatibility tests, rolling upgrades and tutorials; needs PostgreSQL
 	$(BIN)/python -m pytest -n 2 --dist worksteal -m "slow or conformance" tests/compatibility \
-	  tests/chaos/test_rolling_upgrade.py tests/e2e/test_tutorials.py \
-	  $(if $(SHORT),-k "killed or not ($(BETWEEN) or $(LONGEST))") $(ARGS)
+	  tests/chaos/test_rolling_upgrade.py tests/e2e/test_tutorials.py $(ARGS)
 
 test-root: $(STAMP) ## the tests that need root, ip and nft
 	$(BIN)/python -m pytest -m "root and (long or not long)" $(ARGS)
@@ -112,7 +131,7 @@ releases: $(STAMP) ## build the released versions that the slow tests run, into 
 	$(BIN)/python -m tests.build_releases
 
 test-day: $(STAMP) ## a short trading day on two shards under chaos; it needs both cores
-	$(BIN)/python -m pytest -m long tests/e2e/test_trading_day.py $(ARGS)
+	$(BIN)/python -m pytest -m long $(DAY) $(ARGS)
 
 debian-packages: ## install the Debian packages that the conformance tests need; as root
 	@names=$$(sed -sE 's/ *#.*//' tests/conformance/needs/*.apt | sort -u); \
@@ -136,16 +155,12 @@ image: $(STAMP) ## run the Dockerfile's steps in debootstrap roots; needs root a
 guests: $(STAMP) ## install, upgrade and rebuild a venue on three Debian guests under systemd; needs root
 	$(BIN)/python -m pytest -m guests -p no:randomly --capture=no tests/guests $(ARGS)
 
-clients: $(STAMP) judges ## one conformance test for each outside client and server
-	$(BIN)/python -m pytest -n 2 --dist worksteal -m "conformance and covers" tests/conformance $(addprefix --ignore=,$(HOSTS)) $(ARGS)
-	$(BIN)/python -m pytest -n 2 -m "conformance and covers" $(HOSTS) $(ARGS)
-
 bots: $(STAMP) judges ## test with nautilus_trader, freqtrade, Hummingbot and ccxt's own tests; not in CI
 	tests/conformance/install-bots
 	$(BIN)/python -m pytest -m bots tests/conformance $(ARGS)
 
 e2e-long: $(STAMP) ## the tests that take minutes, except test-day
-	$(BIN)/python -m pytest -n 2 --dist worksteal -m long --ignore=tests/e2e/test_trading_day.py $(ARGS)
+	$(BIN)/python -m pytest -n 2 --dist worksteal -m long --ignore=$(DAY) $(ARGS)
 
 bench: $(STAMP) ## measure; prints a table, writes var/bench/latest.json
 	$(BIN)/python -m tests.bench $(ARGS)
@@ -164,6 +179,9 @@ chaos-netns: $(STAMP) ## the same with each node in a network namespace; needs r
 
 chaos-power: $(STAMP) ## real power cuts that damage stored files; needs root
 	$(BIN)/python -m chaos power $(ARGS)
+
+mutants: $(STAMP) judges releases ## plant small faults, and list those that CI's tests miss: SEED=k; ARGS=--known
+	$(BIN)/python -m tests.mutants $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 fuzz: $(STAMP) ## both engines on random commands: COMMANDS=n (1000000), WORKERS=n, SEED=k, REPLAY=file
 	$(BIN)/python -m tests.fuzz $(if $(COMMANDS),--commands $(COMMANDS)) \
@@ -191,7 +209,7 @@ adversaries: $(STAMP) ## search for ways to take money out of the venue: SEEDS=n
 	$(BIN)/python -m tests.properties.perpetual_adversary --seeds $(or $(SEEDS),2000)
 	$(BIN)/python -m tests.properties.price_adversary --seeds $(or $(SEEDS),2000)
 
-lint: $(STAMP) ## ruff, mypy --strict, import-linter, Biome, the manual's links, buf lint, generated stubs equal proto/, warnings of the C++ compiler
+lint: $(STAMP) ## ruff, mypy --strict, import-linter, Biome, a test for each promise, the manual's links, buf lint, generated stubs equal proto/, warnings of the C++ compiler
 	@failed=; \
 	check() { echo "$$*"; "$$@" || failed="$$failed, $$1 $${2:-}"; }; \
 	check $(BIN)/ruff check .; \
@@ -199,6 +217,7 @@ lint: $(STAMP) ## ruff, mypy --strict, import-linter, Biome, the manual's links,
 	check $(BIN)/mypy --strict $(SOURCE); \
 	check $(BIN)/lint-imports --no-cache --no-logo; \
 	check $(MAKE) --no-print-directory lint-js; \
+	check $(BIN)/python -m tests.promises; \
 	check $(SITE); \
 	check $(BIN)/buf lint proto; \
 	check $(MAKE) --no-print-directory proto-check; \

@@ -1,4 +1,4 @@
-"""`make check-all` and its resumption, with a `make` that only notes its targets."""
+"""`make check-all` in whole and in parts, with a `make` that only notes its targets."""
 
 from __future__ import annotations
 
@@ -26,14 +26,15 @@ def check_all(tmp_path):
     (tmp_path / "make").write_text(MAKE)
     (tmp_path / "make").chmod(0o755)
 
-    def run(*, failing="", resume=""):
+    def run(*, failing="", resume="", oldest=""):
         """Returns the targets that were made, and the output."""
         (tmp_path / "targets").write_text("")
         path = f"{tmp_path}:{os.environ['PATH']}"
-        environment = {"PATH": path, "FAILING": failing, "RESUME": resume}
+        environment = {"PATH": path, "FAILING": failing, "RESUME": resume, "OLDEST": oldest}
         script = tmp_path / "tests/check-all"
         done = subprocess.run(script, env=environment, capture_output=True, text=True, check=False)
-        assert done.returncode == (1 if failing or os.geteuid() else 0), done.stdout + done.stderr
+        lacks_root = os.geteuid() and not oldest
+        assert done.returncode == (1 if failing or lacks_root else 0), done.stdout + done.stderr
         return sorted((tmp_path / "targets").read_text().splitlines()), done.stdout
 
     return run
@@ -49,3 +50,22 @@ def test_a_resumed_run_repeats_only_what_has_not_passed(check_all, failing):
     assert repeated == [failing]
     assert output.count("(earlier, at ") == len(everything) - 1
     assert check_all()[0] == everything
+
+
+def test_the_oldest_part_takes_turns_with_all_others(check_all):
+    everything, _ = check_all()
+
+    turns = [check_all(oldest="1")[0] for _ in everything]
+
+    assert sorted(turns) == [[part] for part in everything]
+    assert check_all(oldest="1")[0] == turns[0]
+
+
+def test_a_part_that_failed_is_due_until_it_passes(check_all):
+    part = "chaos ARGS=cluster --faults 50"
+    check_all()
+    check_all(failing=part)
+
+    assert check_all(failing=part, oldest="1")[0] == [part]
+    assert check_all(oldest="1")[0] == [part]
+    assert check_all(oldest="1")[0] != [part]
