@@ -33,6 +33,7 @@ RELEASES = {
     "0.2.0": Release("44270c765f54457c9ca6bf8be2aff7043bf6f7e7", 9, "0.2"),
     "0.3.0": Release("76a5a99f6e96a0c27172134f2ed70463eed3503a", 10, "0.3"),
     "0.4.0": Release("bee76df02a27bf84d6258d683025121c45c7368c", 11, "0.3"),
+    "0.5.0": Release("759284c8d2edc7651805abcddea8d5df968c22bb", 12, "0.3"),
 }
 WITH_EXEMPTIONS = ("0.1.0", "0.2.0", "0.3.0")
 """Only these releases have Python names that were removed or changed."""

@@ -124,7 +124,7 @@ def main():
     builds = {"this build": None}
     if options.against:
         builds[options.against] = optimised_tree(options.against)
-    setup = RECOMMENDED if options.against in {None, "0.4.0"} else Setup()
+    setup = RECOMMENDED if options.against in {None, "0.4.0", "0.5.0"} else Setup()
     for rate in options.rates:
         for name, tree in builds.items():
             found = measure(tree, setup, rate, options.seconds, options.directory)

@@ -21,10 +21,11 @@ RECORDED_SEEDS = {
     9: (0, 1, 2, 3, 5, 11),
     10: (3, 4, 5, 8, 10, 23),
     11: (9, 4, 5, 11, 14, 15, 16),
+    12: (96, 4, 5, 9, 11, 16, 26, 79),
 }
 """By rules version. Between them: assets, retirement, moves of symbols and an upgrade with orders
 open; from version 10 also forks, id scopes, margin and perpetuals; from 11 also order lists and
-sub-accounts."""
+sub-accounts; from 12 also fences, moving prices, deliverables and hedge mode."""
 
 
 def rows(rules, seed, commands):

@@ -29,7 +29,7 @@ services.itch.decode:decode services.itch.receiver:Line,Receiver,FeedLost
 services.algos.execution.parent:Parent services.algos.execution.simulation:Simulation
 services.algos.execution.terms:parse_terms services.algos.learning.environment:QuotingEnv
 services.algos.learning.model:avellaneda_stoikov,interval,rewards,train
-backtest backtest.agents model.batch:having testing
+backtest backtest.agents model.batch:having testing protocols.itch:decode
 """
 """What the docs and examples offer under `exchange`: whole modules, or MODULE:NAMES."""
 SIMPLE = (str, int, float, type(None))

@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 PACKAGES = ("chaos", "cli", "exchange", "replication", "storage")
+SMALL_DISTRIBUTION = "packages/lockstep-testing"
 
 
 def _defined(statements):
@@ -32,11 +33,14 @@ def definitions(text):
 
 
 def modules(tree):
-    return {
-        ".".join(path.relative_to(tree).with_suffix("").parts).removesuffix(".__init__"): path
-        for package in PACKAGES
-        for path in sorted((tree / package).rglob("*.py"))
-    }
+    folders = [tree / package for package in PACKAGES]
+    folders.append(tree / SMALL_DISTRIBUTION / "lockstep_testing")
+    found = {"pytest_lockstep": tree / "pytest_lockstep.py"}
+    for folder in folders:
+        for path in sorted(folder.rglob("*.py")):
+            parts = path.relative_to(folder.parent).with_suffix("").parts
+            found[".".join(parts).removesuffix(".__init__")] = path
+    return found
 
 
 def record(tree, out):

@@ -30,6 +30,7 @@ import venue_script as script
 from answers import outline, stable
 from bucket import object_sizes, serve_bucket
 from interfaces import describe
+from stored_formats import document_shapes
 from visitor import (
     closed_port,
     configure,
@@ -260,6 +261,7 @@ def record_interfaces(out):
     write_json(out / "interfaces.json.gz", describe(imported=False))
     module_lists.record(Path.cwd(), out)
     signatures.record(out)
+    write_json(out / "documents.json.gz", document_shapes())
     editions = {name: {key: default_of(name, key) for key in DEFAULTS} for name in EDITIONS}
     write_json(out / "editions.json.gz", editions)
     with tarfile.open(out / "golden.tar.xz", "w:xz") as archive:

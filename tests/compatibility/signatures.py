@@ -19,7 +19,7 @@ from inspect import Parameter
 from pathlib import Path
 from types import MemberDescriptorType
 
-PACKAGES = ("_lockstep_testing", "chaos", "cli", "exchange", "replication", "storage")
+PACKAGES = "_lockstep_testing chaos cli exchange lockstep_testing replication storage"
 SPECIAL_METHODS = """
 __aenter__ __aexit__ __aiter__ __anext__ __await__ __call__ __contains__ __delitem__ __enter__
 __exit__ __getitem__ __iter__ __len__ __next__ __setitem__
@@ -32,7 +32,7 @@ MISSING = object()
 def _is_ours(definition):
     """Generated gRPC code is left to `buf breaking`."""
     module = getattr(definition, "__module__", None) or ""
-    return module.partition(".")[0] in PACKAGES and "_pb2" not in module
+    return module.partition(".")[0] in PACKAGES.split() and "_pb2" not in module
 
 
 def _parameters(function, *, has_self=False):

@@ -5,12 +5,10 @@ from __future__ import annotations
 import gzip
 import json
 import os
-import pkgutil
 import re
 from functools import partial
 from pathlib import Path
 
-import msgspec
 import pytest
 import sqlalchemy as sa
 from alembic.autogenerate import compare_metadata
@@ -20,22 +18,11 @@ from exchange.config.cold_config import SERVICES as COLD_SERVICES
 from exchange.services.runtime.cold.catalog import create_catalog
 from exchange.services.runtime.state.store import Store
 from tests.compatibility.interfaces import breaks
+from tests.compatibility.stored_formats import STORES, document_shapes, module_of
 from tests.compatibility.visitor import extract
 from tests.tidy_source import ROOT
 
 HERE = Path(__file__).parent
-STORES = {
-    "algos": "algos.archive",
-    "audit": "audit.schema",
-    "clearing": "clearing.books.tables",
-    "consolidator": "consolidator.history",
-    "fix": "fix.store",
-    "funding": "funding.schema",
-    "identity": "identity.schema",
-    "orders": "orders.schema",
-    "surveillance": "surveillance.schema",
-    "webhooks": "runtime.webhooks",
-}
 _UNCHANGED = dict.fromkeys(("algos", "audit", "fix", "webhooks"), (1, 0))
 RELEASED_STORES = {
     "0.2.0": {**_UNCHANGED, "clearing": (2, 0), "identity": (1, 0), "surveillance": (2, 0)},
@@ -60,39 +47,6 @@ RELEASED_STORES = {
     },
 }
 """Each store's version and number of additions."""
-
-DOCUMENTS = {
-    "consolidator": "services.consolidator.supply:Seen",
-    "algos": """services.algos.desk:Ticket services.algos.execution.parent:Child
-        services.algos.making.obligations:Tally""",
-    "audit": "services.audit.trail:Tip services.audit.blocks:Block",
-    "clearing": """services.clearing.books.records:Head,Obligation,Effect,Action,Cover,Incident
-        services.clearing.books.general_ledger:LedgerHead model.money.payments:PaymentPosting
-        services.clearing.accounting.closing:StoredClosing
-        model.instrument:Instrument,Account""",
-    "surveillance": "services.surveillance.detection.state:Alert",
-    "orders": "services.orders.catalog:Version",
-    "history": "feeds.public_market:MarketImage",
-    "audit keys": "services.audit.keyring:_KeyFile",
-    "records": """rpc.access.identities:User,Credential rpc.access.kyc_status:Gate
-        rpc.held_requests:Held gateway.ouch.stream:Session sequencer.delay_line:Fairness
-        model.shards:ShardEntry,Placement,Progress,Control model.shard_moves:Move,Debit
-        feeds.adjustments:_Stored feeds.indices:Index services.algos.desk:Ticket
-        services.surveillance.cases:Step services.surveillance.watch_lists:Entry
-        model.payments:AssetTerms model.shard_moves:Total services.funding.payment:PaymentEntry
-        services.funding.removals:Removal services.runtime.state.commit_count:Count
-        feeds.refdata.brand:Brand rpc.access.credential_rule:Change
-        services.identity.accounts.limits:Limit services.runtime.announcements:Announcement
-        services.web.binance.listen_keys:Grant model.money.payments:Deficit
-        services.funding.address_lists:Assignment services.funding.list_holds:ListState
-        services.funding.restart_detection:Heartbeat""",
-    "move records": "model.shard_moves:Step",
-}
-"""The types that are stored as JSON or MessagePack and cannot be rebuilt, by format."""
-
-
-def module_of(store):
-    return pkgutil.resolve_name(f"exchange.services.{STORES[store]}")
 
 
 def additions_of(store):
@@ -185,37 +139,27 @@ def test_the_manual_has_the_version_of_every_store():
     assert sum("\nMIGRATIONS = " in path.read_text() for path in sources) == len(STORES)
 
 
-def shape(kind, within=()):
-    """The stored form of a `msgspec.inspect` type, as `breaks` compares it."""
-    if hasattr(kind, "fields") and kind.cls not in within:
-        is_array = getattr(kind, "array_like", isinstance(kind, msgspec.inspect.NamedTupleType))
-        return {
-            field.encode_name: {
-                "required": field.required,
-                "position": number if is_array else None,
-                "type": shape(field.type, (*within, kind.cls)),
-            }
-            for number, field in enumerate(kind.fields)
-        }
-    parts = [*getattr(kind, "types", ()), *getattr(kind, "item_types", ())]
-    parts += [
-        getattr(kind, f"{n}_type") for n in ("key", "value", "item") if hasattr(kind, f"{n}_type")
-    ]
-    return {type(kind).__name__: {str(n): shape(part, within) for n, part in enumerate(parts)}}
-
-
 def test_stored_documents_change_only_with_their_version():
     """After a new version, LOCKSTEP_REWRITE_GOLDEN=1 adds its forms to the pinned ones."""
-    path, now = HERE / "stored_documents.json.gz", {}
-    for name, places in DOCUMENTS.items():
-        version = len(module_of(name).MIGRATIONS) if name in STORES else 1
-        for module, _, kinds in (place.partition(":") for place in places.split()):
-            for kind in kinds.split(","):
-                info = msgspec.inspect.type_info(pkgutil.resolve_name(f"exchange.{module}:{kind}"))
-                now[f"{name} {version}: {kind}"] = shape(info)
+    path = HERE / "stored_documents.json.gz"
+    now = document_shapes()
     pinned = json.loads(gzip.decompress(path.read_bytes()))
     if os.environ.get("LOCKSTEP_REWRITE_GOLDEN"):
         pinned = now | pinned
         path.write_bytes(gzip.compress(json.dumps(pinned, indent=1).encode(), mtime=0))
 
     assert list(breaks({key: pinned[key] for key in now}, now)) == []
+
+
+@pytest.mark.parametrize(
+    "path", sorted(HERE.glob("*/documents.json.gz")), ids=lambda path: path.parent.name
+)
+def test_released_documents_keep_every_field_until_their_version_changes(path):
+    """The pinned forms lack the optional fields that were added within a version."""
+    released = json.loads(gzip.decompress(path.read_bytes()))
+    now = document_shapes()
+    versions = {key.partition(":")[0] for key in now}
+    current = {key: form for key, form in released.items() if key.partition(":")[0] in versions}
+
+    assert current
+    assert list(breaks(current, now)) == []
