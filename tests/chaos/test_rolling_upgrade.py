@@ -13,7 +13,9 @@ from chaos.faults.catalog import FAULTS
 from chaos.faults.fault import Fault, nothing
 from chaos.rig.order_paths import wait_native
 from chaos.rig.process import SERVE
-from chaos.runs import cluster_run
+from chaos.rig.site import loopback
+from chaos.runs.cluster_run import ClusterRun
+from cli.deployment.layouts import THREE_COPIES, WITH_ARBITER
 from exchange.client import ClientError
 from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.native.loop import why_unavailable
@@ -72,7 +74,7 @@ async def trade_beside_the_old_n1(bent, role):
 async def upgrade_all_but_n1(release, bent):
     cluster = bent.cluster
     await lead_from(cluster, "n1")
-    for name in ("dr", "arbiter", "n2"):
+    for name in reversed([name for name in cluster.processes if name != "n1"]):
         await restart(cluster, name, SERVE)
     await lead_from(cluster, "n1")
     await trade_beside_the_old_n1(bent, "standby")
@@ -120,22 +122,30 @@ async def keep_the_old_build_out(release, bent):
 
 
 @pytest.mark.promise("README.md", "Upgrades are rolling")
-@pytest.mark.parametrize("release", RELEASES)
-def test_rolling_upgrade_rollback_and_activation_lose_and_double_nothing(tmp_path, release):
+@pytest.mark.parametrize(
+    ("release", "layout"),
+    [
+        *(pytest.param(release, WITH_ARBITER, id=release) for release in RELEASES),
+        pytest.param("0.5.0", THREE_COPIES, id="0.5.0-three-copies"),
+    ],
+)
+def test_rolling_upgrade_rollback_and_activation_lose_and_double_nothing(tmp_path, release, layout):
     steps = (upgrade_all_but_n1, roll_n2_back, upgrade_the_rest_and_activate)
     faults = [Fault(step.__name__, partial(step, release), nothing) for step in steps]
     faults.append(FAULTS["kill_primary"])
     if has_older_rules(release):
         faults.append(Fault("old build", partial(keep_the_old_build_out, release), nothing))
     grpc_only = release == "0.1.0"
-    summary = cluster_run.run(
+    run = ClusterRun(
         tmp_path,
         seed=1,
-        faults=faults,
         tell=print,
         serve=released_serve(release),
+        site=loopback(tmp_path, relayed=False, kinds=layout.kinds),
         grpc_only=grpc_only,
+        on_single_copy=layout.on_single_copy,
     )
+    summary = asyncio.run(run.run(faults))
     assert summary.violations == []
     assert summary.faults.total() == len(faults)
     assert summary.acknowledged > 500
