@@ -208,6 +208,21 @@ def test_a_stale_sync_truncates_nothing() -> None:
     assert lab["a"].replica.committed_index == 6
 
 
+def test_a_follower_stores_no_entry_that_differs_from_the_digest_of_its_append() -> None:
+    lab = Lab("a", "b").settle()
+    entries = lab.write(2)
+    lab["a"].propose(b"as sent")
+    sender, receiver, link, frame = lab.queue.pop()
+    assert b"as sent" in frame
+    lab.queue.append((sender, receiver, link, frame.replace(b"as sent", b"damaged")))
+
+    lab.run(500)
+
+    writes = [x for x in lab["b"].told if isinstance(x, e.WriteEntries)]
+    assert [entry for x in writes for _, entry in x.entries] == [*entries, b"as sent"]
+    assert lab["a"].replica.committed_index == 3
+
+
 def test_a_follower_that_abandoned_its_sync_is_synced_again() -> None:
     """Simulator seed 379: back at the same primary in a higher epoch."""
     lab = Lab("a", "b").settle()
