@@ -1,0 +1,136 @@
+"""Run CI's tests in a copy of the checkout, and find one that a fault makes fail."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+import time
+from collections import defaultdict
+from pathlib import PurePosixPath
+from typing import NamedTuple
+
+import pytest
+
+from tests.changes import is_in_area
+
+CI_TIERS = ("--tier=quick", "--tier=rest", "--tier=required")
+CI_SEED = "--randomly-seed=1"
+FIRST_BATCH = 20
+"""Tests in a fault's first run. Each run imports its files, so later ones are larger."""
+
+
+class Outcome(NamedTuple):
+    passed: dict[str, float]  # seconds, by test
+    failed: list[str]
+
+
+def environment(tree, **settings):
+    """Child processes of a test import the copy too. This module is its plugin."""
+    options = f"{CI_SEED} -p tests.mutants.judging"
+    outcomes = str(tree / "outcomes.jsonl")
+    return (
+        os.environ
+        | settings
+        | {
+            "PYTHONPATH": str(tree),
+            "PYTEST_ADDOPTS": options,
+            "LOCKSTEP_OUTCOMES": outcomes,
+        }
+    )
+
+
+class Recorder:
+    def __init__(self, path):
+        self.path = path
+
+    def pytest_runtest_logreport(self, report):
+        with open(self.path, "a", encoding="utf-8") as file:  # noqa: PTH123 - tests patch Path
+            file.write(json.dumps([report.nodeid, report.outcome, report.duration]) + "\n")
+
+    def pytest_collectreport(self, report):
+        if report.failed:
+            report.duration = 0
+            self.pytest_runtest_logreport(report)
+
+
+def pytest_configure(config):
+    # Removed, so that neither a worker nor a test's own pytest records anything.
+    if path := os.environ.pop("LOCKSTEP_OUTCOMES", None):
+        os.environ["PYTEST_ADDOPTS"] = CI_SEED
+        config.pluginmanager.register(Recorder(path))
+
+
+def run(tree, command, **settings):
+    """Run a command that runs pytest. Its output goes to pytest.log in the copy."""
+    path = tree / "outcomes.jsonl"
+    path.write_text("")
+    with (tree / "pytest.log").open("w") as log:
+        status = subprocess.call(
+            command,
+            cwd=tree,
+            env=environment(tree, **settings),
+            stdin=subprocess.DEVNULL,
+            stdout=log,
+            stderr=log,
+        )
+    reports = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
+    if status and (not reports or status == pytest.ExitCode.USAGE_ERROR):
+        raise SystemExit(f"the tests did not run; see {tree / 'pytest.log'}")
+    not_passed = {test for test, outcome, _ in reports if outcome != "passed"}
+    seconds = defaultdict(float)
+    for test, _, duration in reports:
+        if test not in not_passed:
+            seconds[test] += duration
+    return Outcome(seconds, [test for test, outcome, _ in reports if outcome == "failed"])
+
+
+def run_tests(tree, tests, *options, **settings):
+    """Run those of the tests that CI runs, up to the first failure. A crash is a failure."""
+    (tree / "tests.txt").write_text("\n".join(tests), "utf-8")
+    in_order = ("-n", "2", "--maxschedchunk=1", "--randomly-dont-reorganize", "--exitfirst")
+    command = [sys.executable, "-m", "pytest", *CI_TIERS, *in_order, *options, "@tests.txt"]
+    return run(tree, command, **settings)
+
+
+def read_reached(path):
+    """The tests that reached each switch, by its number."""
+    reached = defaultdict(set)
+    for line in path.read_text("utf-8", "replace").split("\n")[:-1]:
+        number, _, test = line.partition(" ")
+        reached[int(number)].add(test.rpartition(" (")[0])
+    return reached
+
+
+def likeliest_first(fault, seconds):
+    """Order tests by their time, with a discount for each word of the fault's path in theirs.
+
+    Each test of a file makes the file's next one dearer, so that many files get an early turn.
+    """
+    source = PurePosixPath(fault.file)
+    words = {*source.parent.parts, source.stem} - {"exchange", "services", "src"}
+    spent = defaultdict(float)
+    costs = {}
+    for test in sorted(seconds, key=lambda name: (seconds[name], name)):
+        file = PurePosixPath(test.partition("::")[0])
+        spent[file] += seconds[test] + 0.01
+        costs[test] = (1 + spent[file]) / 4 ** sum(is_in_area(file, word) for word in words)
+    return sorted(costs, key=costs.get)
+
+
+def find_failure(tree, number, tests, minutes):
+    """The first of the tests that fails with the fault on, or None; and how many passed."""
+    deadline = time.monotonic() + 60 * minutes
+    passed = 0
+    start = 0
+    size = FIRST_BATCH
+    while start < len(tests) and (left := deadline - time.monotonic()) > 0:
+        batch = tests[start : start + size]
+        outcome = run_tests(tree, batch, f"--minutes={left / 60}", LOCKSTEP_MUTANT=str(number))
+        passed += len(outcome.passed)
+        if outcome.failed:
+            return outcome.failed[0], passed
+        start += size
+        size *= 8
+    return None, passed

@@ -1,0 +1,131 @@
+"""Faults act only when they are switched on, and are judged by the tests that reach them."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from tests.mutants import faults, judging, planting
+from tests.mutants.__main__ import known_faults
+from tests.tidy_source import ROOT
+
+PYTHON = '''\
+LIMIT = 1 + 2
+
+
+def append(log, entry: "é", size: int = 4):
+    """Größe."""
+    if len("é" + entry) > size:
+        raise ValueError(f"{size + 1}")
+    log.warning("kept %d", size - 1)
+    log.flush()
+'''
+CPP = """\
+#include <cstdio>
+// a < b
+constexpr int clamp(int a, int b) {
+  if (a < b) return a;
+  return b;
+}
+static_assert(clamp(1, 2) == 1);
+int main() {
+  std::printf("x - y %d", clamp(1, 2));
+}
+"""
+
+
+def described(root, file, text):
+    (root / file).write_text(text, "utf-8")
+    found = faults.faults_in(root, ".")
+    return {faults.describe(root, fault).removeprefix(f"{file}:"): fault for fault in found}
+
+
+def test_python_faults_leave_wording_and_declarations_alone(tmp_path):
+    assert described(tmp_path, "log.py", PYTHON).keys() == {
+        '6: len("é" + entry) > size  ->  False',
+        """6: len("é" + entry) > size  ->  len('é' + entry) >= size""",
+        """6: "é" + entry  ->  'é' - entry""",
+        "9: log.flush()  ->  None",
+    }
+
+
+def test_a_draw_repeats_takes_each_area_and_has_no_overlap(tmp_path):
+    for folder in "ab":
+        (tmp_path / folder).mkdir()
+        (tmp_path / folder / "log.py").write_text(PYTHON, "utf-8")
+
+    everything = faults.draw(tmp_path, "ab", seed=3, count=100)
+
+    assert [fault.file for fault in everything] == ["a/log.py", "b/log.py"] * 2
+    assert faults.draw(tmp_path, "ab", seed=3, count=3) == everything[:3]
+
+
+@pytest.mark.skipif(not shutil.which("g++"), reason="needs g++")
+def test_a_cpp_fault_acts_only_when_it_is_on_and_notes_its_tests(tmp_path):
+    found = described(tmp_path, "main.cpp", CPP)
+    call = '9: std::printf("x - y %d", clamp(1, 2))  ->  nothing'
+    assert found.keys() == {"4: a < b  ->  false", "4: a < b  ->  a <= b", call}
+    planting.plant(tmp_path, tmp_path, {0: found["4: a < b  ->  false"], 1: found[call]})
+    subprocess.run(["g++", "-std=c++20", "main.cpp"], cwd=tmp_path, check=True)
+    reached = tmp_path / "reached"
+
+    def output(**settings):
+        return subprocess.check_output([tmp_path / "a.out"], env=settings, text=True)
+
+    assert output(LOCKSTEP_REACHED=reached, PYTEST_CURRENT_TEST="t[a (b)] (call)") == "x - y 1"
+    assert judging.read_reached(reached) == {0: {"t[a (b)]"}, 1: {"t[a (b)]"}}
+    assert output(LOCKSTEP_MUTANT="0") == "x - y 2"
+    assert output(LOCKSTEP_MUTANT="1") == ""
+
+
+@pytest.mark.slow
+def test_a_fault_is_found_by_a_test_that_reaches_it_or_survives(tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTEST_PLUGINS", "tests.tiers,tests.deadline")
+    found = described(tmp_path, "sizes.py", "def fits(size):\n    return size < 10\n")
+    [boundary] = (fault for name, fault in found.items() if "<=" in name)
+    planting.plant(tmp_path, tmp_path, {7: boundary})
+    for name in ("__init__.py", "changes.py", "deadline.py", "tiers.py", "tiers.toml"):
+        (tmp_path / "tests").mkdir(exist_ok=True)
+        shutil.copy(ROOT / "tests" / name, tmp_path / "tests")
+    shutil.copytree(ROOT / "tests/mutants", tmp_path / "tests/mutants")
+    (tmp_path / "tests/test_sizes.py").write_text(
+        "from sizes import fits\n"
+        "def test_other(): pass\n"
+        "def test_small(): assert fits(1)\n"
+        "def test_limit(): assert not fits(10)\n"
+    )
+    small, limit = (f"tests/test_sizes.py::test_{name}" for name in ("small", "limit"))
+    reached = tmp_path / "reached"
+    command = [sys.executable, "-m", "pytest", "tests/test_sizes.py"]
+
+    outcome = judging.run(tmp_path, command, LOCKSTEP_REACHED=os.fspath(reached))
+
+    assert (len(outcome.passed), outcome.failed) == (3, [])
+    assert judging.read_reached(reached) == {7: {small, limit}}
+    assert judging.find_failure(tmp_path, 7, [small], minutes=10) == (None, 1)
+    assert judging.find_failure(tmp_path, 7, [small, limit], minutes=10)[0] == limit
+
+
+def test_cheap_tests_near_the_fault_come_first():
+    fault = faults.Fault("exchange/services/clearing/splits.py", 0, 1, "")
+    seconds = {
+        "tests/cli/test_verbs.py::test_a": 0.1,
+        "tests/e2e/test_clearing.py::test_a": 60,
+        "tests/exchange/services/clearing/test_splits.py::test_a": 1,
+    }
+
+    first, second, third = judging.likeliest_first(fault, seconds)
+
+    assert ("splits" in first, "verbs" in second, "e2e" in third) == (True, True, True)
+
+
+@pytest.mark.parametrize("fault", known_faults(), ids=lambda fault: fault["name"])
+def test_a_known_fault_still_fits_the_source_and_names_its_tests(fault):
+    assert (ROOT / fault["file"]).read_text("utf-8").count(fault["right"]) == 1
+    for test in fault["tests"]:
+        file, _, name = test.partition("::")
+        assert f"def {name.partition('[')[0]}" in (ROOT / file).read_text("utf-8")
