@@ -8,7 +8,8 @@ the run.
     I3  same index, same entry, same events, on every node and in a cold replay
     I4  one node acknowledges in one epoch
     I5  log index and event sequence gapless, epochs never fall
-    I6  committed = flushed on every member of the in-sync set that the primary acts on
+    I6  committed = flushed on every member of the in-sync set that the primary acts on, and on
+        every node that it proposes as a member
     I7  nothing committed is ever removed
     I8  nothing is applied or shown that is not committed
     I11 a damaged disk is noticed before it is used
@@ -148,6 +149,17 @@ class InvariantChecks:
                 )
             if copy.base_index <= index and copy.chain_digest(index) != self.log[index]:
                 raise Violation("I6", f"{node} commits {index}, {name} in sync has another entry")
+
+    def proposed(self, node: str, version: int, new: RegisterValue) -> None:
+        """A node asks to replace a version of the register. Only the newest can be replaced."""
+        if version != len(self.register) - 1:
+            return
+        joiners = new.in_sync.items() - self.register[version].in_sync.items() - self.lost_disks
+        for name, incarnation in sorted(joiners):
+            disk = self.copies[name].disk
+            if disk.incarnation == incarnation and self.held_by(disk) < self.committed_index:
+                held = f"{self.held_by(disk)} of {self.committed_index} committed entries"
+                raise Violation("I6", f"{node} lets {name} join, which has {held}")
 
     def applied(self, node: str, index: int, chain: bytes, entry: bytes, events: bytes) -> None:
         """A node applied an entry."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from functools import cache
+from functools import cache, reduce
 from typing import TYPE_CHECKING, Any, NamedTuple
 from unittest.mock import patch
 
@@ -27,11 +27,12 @@ from exchange.native.loop import LOOP
 from replication.protocol import roles
 from replication.protocol.effects import Committed
 from replication.protocol.epoch_fencing import Standing
+from replication.protocol.follower import Follower
 from replication.protocol.follower_progress import FollowerProgress
 from replication.protocol.in_sync_set import InSyncSetManager
 from replication.protocol.log_recovery import LogRecovery
 from replication.protocol.log_stream import LogStream
-from replication.protocol.messages import Envelope, Hello
+from replication.protocol.messages import Append, Envelope, Hello
 from replication.protocol.native_grant import GrantManager
 from replication.protocol.node_state import NodeState, never
 from replication.protocol.primary import Primary
@@ -40,6 +41,7 @@ from replication.protocol.takeover import Takeover
 from replication.repair import copies
 from replication.repair.directory import DirectoryRepair
 from storage import journal, wal
+from storage.format import next_chain_digest
 
 if TYPE_CHECKING:
     from chaos.sim.node import SimNode
@@ -78,8 +80,9 @@ class Mutant(NamedTuple):
 
     @property
     def needs_grants(self) -> bool:
-        """Whether only a native run can show it."""
-        return self.name in MACHINE_EDITS or any(one[0] is GrantManager for one in self.patches)
+        """Whether only a native run can show it. No other sends a follower wrong frames."""
+        patched = {where for where, _, _ in self.patches}
+        return self.name in MACHINE_EDITS or bool(patched & {GrantManager, Follower})
 
     def machine(self) -> type[LOOP.ReplicationMachine]:
         """The class of the native log machine."""
@@ -161,6 +164,18 @@ def _shrink_at_once(self: InSyncSetManager, what: str, in_sync: dict[str, int]) 
     if shrinks and state.change.pending is not None:
         state.register = structs.replace(state.register, in_sync=in_sync)
         self._primary.advance()
+
+
+def _one_below_the_join_index(self: Primary) -> int:
+    return max(self._state.committed, self.inherited_index) - 1
+
+
+_on_append = Follower.on_append
+
+
+def _trust_the_entries(self: Follower, message: Append) -> None:
+    digest = reduce(next_chain_digest, message.entries, message.prev_digest)
+    _on_append(self, structs.replace(message, last_digest=digest))
 
 
 def _only_data_nodes_are_heard(self: NodeState) -> list[str]:
@@ -296,6 +311,16 @@ MUTANTS: dict[str, Mutant] = {
             "a member is left out before the register has committed it",
             ((InSyncSetManager, "_propose", _shrink_at_once),),
             provoked_by="split pair",
+        ),
+        Mutant(
+            "joiner-lacks-one",
+            "a node joins the in-sync set without the last committed entry",
+            ((Primary, "join_index", property(_one_below_the_join_index)),),
+        ),
+        Mutant(
+            "no-append-digest",
+            "a follower stores entries that do not give the digest they came with",
+            ((Follower, "on_append", _trust_the_entries),),
         ),
         Mutant(
             "beside-a-promoted-one",

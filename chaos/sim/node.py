@@ -319,6 +319,7 @@ class SimNode:
             case e.StorePromise() | e.TruncateLog() | e.InstallSnapshot():
                 self._barrier_of(effect)
             case e.CompareAndSet():
+                self.checks.proposed(self.name, effect.expected_version, effect.new)
                 self.register.compare_and_set(
                     self, self.boot, effect.token, effect.expected_version, effect.new
                 )

@@ -33,6 +33,14 @@ def test_a_known_bug_is_found(name: str) -> None:
     raise AssertionError(f"mutant {name!r} survived {SEEDS_MAX} seeds")
 
 
+@pytest.mark.parametrize(("name", "seed"), [("joiner-lacks-one", 2), ("no-append-digest", 3)])
+def test_a_seed_holds_only_without_its_bug(name: str, seed: int) -> None:
+    mutant = MUTANTS[name]
+    skip_unless_runnable(mutant)
+    assert run(seed, native=mutant.needs_grants).violation == ""
+    assert run(seed, mutant).violation
+
+
 def test_each_native_mutant_still_applies_to_the_header() -> None:
     assert len({edited_header(edit) for edit in MACHINE_EDITS.values()}) == len(MACHINE_EDITS)
 
