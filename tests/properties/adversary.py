@@ -1,21 +1,25 @@
 """A seeded search for ways in which money leaves the engine and clearing together.
 
 Run `python -m tests.properties.adversary --seeds 2000`; add `--first N --seeds 1` for one seed.
+The seed also chooses the engine, unless `--engine` names one.
 """
 
 from __future__ import annotations
 
 import argparse
+import inspect
 import random
 import sys
 from collections import Counter
 from datetime import UTC, datetime, timedelta
 from fractions import Fraction
 from itertools import count
+from pathlib import Path
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from chaos.seeded_engine import engine_of
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.engine.build import AUTO, BUILT_ENGINES
 from exchange.model import command as cmd
@@ -74,10 +78,11 @@ class Finding(NamedTuple):
     kind: str
     message: str
     history: list[str]
+    replay: str
 
     def __str__(self):
         head = f"seed {self.seed}, step {self.step}: {self.kind}: {self.message}"
-        return "\n  ".join([head, *self.history])
+        return "\n  ".join([head, *self.history, f"replay: {self.replay}"])
 
 
 def listings():
@@ -387,8 +392,16 @@ def date_of(day):
     return (START + timedelta(days=day)).date().isoformat()
 
 
-def play(seed, rules=NEWEST_RULES, engine=AUTO, seen=None, player=Adversary):
+def replay_command(player, seed, rules, engine):
+    module = Path(inspect.getfile(player)).stem
+    options = f"--first {seed} --seeds 1 --rules {rules} --engine {engine}"
+    return f"python -m tests.properties.{module} {options}"
+
+
+def play(seed, rules=NEWEST_RULES, engine=None, seen=None, player=Adversary):
     """The first finding of each kind in one seed. `seen` counts what the oracle judged."""
+    engine = engine or engine_of(seed)
+    replay = replay_command(player, seed, rules, engine)
     oracle, found = player.oracle_type(CASH, MARGIN), {}
     has_books = getattr(player, "needs_clearing", True)
     with cleared_venue(engine, rules, START_NS, oracle.observe, has_books=has_books) as venue:
@@ -397,11 +410,12 @@ def play(seed, rules=NEWEST_RULES, engine=AUTO, seen=None, player=Adversary):
             try:
                 act()
             except Exception as error:  # outermost: a crash must name its seed
-                error.add_note(str(Finding(seed, game.step, "crash", "", game.history)))
+                error.add_note(str(Finding(seed, game.step, "crash", "", game.history, replay)))
                 raise
             for kind, message in oracle.findings.items():
                 if kind not in found:
-                    found[kind] = Finding(seed, game.step, kind, message, game.history.copy())
+                    history = game.history.copy()
+                    found[kind] = Finding(seed, game.step, kind, message, history, replay)
     if seen is not None:
         seen.update(oracle.seen)
     return found
@@ -412,7 +426,7 @@ def main(*players):
     parser.add_argument("--seeds", type=int, default=100, help="how many seeds to run")
     parser.add_argument("--first", type=int, default=0, help="the first seed")
     parser.add_argument("--rules", type=int, default=NEWEST_RULES, help="the rules version")
-    parser.add_argument("--engine", choices=(AUTO, *BUILT_ENGINES), default=AUTO)
+    parser.add_argument("--engine", choices=(AUTO, *BUILT_ENGINES), help="default: by the seed")
     given, kinds, seen = parser.parse_args(), {}, Counter()
     for seed in range(given.first, given.first + given.seeds):
         for player in players:
