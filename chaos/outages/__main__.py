@@ -8,8 +8,8 @@ import logging
 import multiprocessing
 import os
 import sys
-from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import nullcontext
 from functools import partial
@@ -23,6 +23,7 @@ from chaos.outages.schedule import FAILURES, Step, parse
 from chaos.outages.shrink import shrink
 from chaos.outages.validation import validate
 from chaos.outages.venue import Options
+from chaos.seeded_engine import engine_of
 from exchange.model.versions.rules_version import NEWEST_RULES, RULES_11
 
 
@@ -75,7 +76,7 @@ def _parser() -> argparse.ArgumentParser:
         help="some of stop,kill,rewind; or none",
     )
     add("--rules", type=int, default=NEWEST_RULES, choices=range(RULES_11, NEWEST_RULES + 1))
-    add("--engine", default="auto", choices=("auto", "native", "reference"))
+    add("--engine", choices=("auto", "native", "reference"), help="default: a seed draws one")
     exclusive = parser.add_mutually_exclusive_group().add_argument
     exclusive("--processes", action="store_true", help="run nodes and services as real processes")
     faults = "; ".join(f"{name}: {mutant.what}" for name, mutant in MUTANTS.items())
@@ -92,13 +93,32 @@ def _features(args: argparse.Namespace, seed: int) -> list[str]:
     return features_of(seed, args.without) if args.features is None else list(args.features)
 
 
-def _options(args: argparse.Namespace) -> Options:
-    options = Options(args.rules, args.engine, args.processes)
+def _options(args: argparse.Namespace, seed: int | None) -> Options:
+    engine = args.engine or ("auto" if seed is None else engine_of(seed))
+    options = Options(args.rules, engine, args.processes)
     return options._replace(trace=_say) if args.trace else options
 
 
+def _replay_command(args: argparse.Namespace, seed: int) -> str:
+    words = [f"python -m chaos.outages --seed {seed} --engine {_options(args, seed).engine}"]
+    words.append(f"--rules {args.rules} --features {','.join(_features(args, seed)) or 'none'}")
+    if args.failures != FAILURES:
+        words.append(f"--failures {','.join(args.failures) or 'none'}")
+    if args.processes:
+        words.append("--processes")
+    if args.mutant:
+        words.append(f"--mutant {args.mutant}")
+    return " ".join(words)
+
+
+def _coverage_lines(coverage: Mapping[str, int]) -> list[str]:
+    counts = Counter(coverage).most_common()
+    return [f"wealth of {count} accounts: {how}" for how, count in counts]
+
+
 def _check_seed(args: argparse.Namespace, seed: int) -> tuple[int, Verdict]:
-    return seed, check(generate(seed, _features(args, seed), args.failures), _options(args))
+    steps = generate(seed, _features(args, seed), args.failures)
+    return seed, check(steps, _options(args, seed))
 
 
 def _verdicts(args: argparse.Namespace) -> Iterator[tuple[int, Verdict]]:
@@ -115,8 +135,10 @@ def _search(args: argparse.Namespace) -> bool:
     began_s = _cpu_s()
     seeds_by_kind = defaultdict(list)
     served: list[bool] = []
+    coverage = Counter[str]()
     failed = late = outages = 0
     for seed, verdict in _verdicts(args):
+        coverage.update(verdict.coverage)
         late += verdict.is_liquidation_late
         outages += len(verdict.disturbed.outages)
         answers = verdict.disturbed.answers.values()
@@ -126,7 +148,7 @@ def _search(args: argparse.Namespace) -> bool:
         if verdict.findings:
             failed += 1
             kind, text = verdict.findings[0]
-            _say(f"seed {seed} [{','.join(_features(args, seed))}] {kind}: {text}")
+            _say(f"seed {seed} {kind}: {text}\n  replay: {_replay_command(args, seed)}")
     for kind, seeds in sorted(seeds_by_kind.items()):
         _say(f"{kind}: seeds {' '.join(seeds)}")
     cpu_s = (_cpu_s() - began_s) / max(args.seeds, 1)
@@ -134,6 +156,8 @@ def _search(args: argparse.Namespace) -> bool:
     _say(f"{sum(served)} of {len(served)} requests during outages were accepted")
     if late:
         _say(f"{late} seeds were compared only up to a liquidation that an outage put off")
+    for line in _coverage_lines(coverage):
+        _say(line)
     return not failed
 
 
@@ -161,6 +185,8 @@ def _show(steps: list[Step], verdict: Verdict) -> None:
             _say(str(step))
     for kind, text in verdict.findings:
         _say(f"# {kind}: {text}")
+    for line in _coverage_lines(verdict.coverage):
+        _say(f"# {line}")
     if verdict.is_liquidation_late:
         _say("# compared only up to a liquidation that an outage put off")
     elif not verdict.findings:
@@ -180,7 +206,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     if steps is None and args.shrink is not None:
         parser.error("--shrink needs --seed or --replay")
     with mutant.planted() if mutant else nullcontext():
-        has_passed = _search(args) if steps is None else _replay(steps, args.shrink, _options(args))
+        if steps is None:
+            has_passed = _search(args)
+        else:
+            has_passed = _replay(steps, args.shrink, _options(args, args.seed))
     return 0 if has_passed else 1
 
 

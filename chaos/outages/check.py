@@ -1,11 +1,18 @@
-"""Play a schedule with its outages, give a calm venue the accepted requests, and compare."""
+"""Play a schedule with its outages, give a calm venue the accepted requests, and compare.
+
+The wealth judge checks the calm venue, on which each request has one known time. The comparison
+carries its result over to the disturbed one.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping
 from datetime import datetime, timedelta
+from decimal import Decimal
 from functools import partial
 from itertools import product
+from types import MappingProxyType
 from typing import NamedTuple
 
 from chaos.outages.deployment import COURIER, services_for
@@ -16,6 +23,9 @@ from chaos.outages.result import SHEET, Answer, Finding, Result
 from chaos.outages.schedule import RECOVERED, Step
 from chaos.outages.venue import Options
 from chaos.outages.virtual.venue import run_virtual
+from chaos.outages.wealth.facts import Request
+from chaos.outages.wealth.judge import LEFT_OUT, Judgement, judge_wealth
+from exchange.model.versions.rules_version import RULES_12
 
 CALL_GRACE = timedelta(hours=2)
 """A margin call from the end of an outage is liquidated within this time, at the next step."""
@@ -27,11 +37,13 @@ class Verdict(NamedTuple):
     Attributes:
         is_liquidation_late: an outage put off a liquidation, which then meets another market.
             Only the requests before it were compared, and not the final balances.
+        coverage: how many accounts the wealth judge compared in what way, or why it did not.
     """
 
     findings: list[Finding]
     disturbed: Result
     is_liquidation_late: bool = False
+    coverage: Mapping[str, int] = MappingProxyType({})
 
     @property
     def kinds(self) -> list[str]:
@@ -51,13 +63,32 @@ def check(steps: list[Step], options: Options) -> Verdict:
     if _is_stuck(disturbed):
         return Verdict(disturbed.findings, disturbed)
     unheld = debits_without_clearing(disturbed) if COURIER in services else set()
-    verdicts = []
+    tried = []
     for calm_steps in _calm_schedules(steps, disturbed):
         options.trace("== calm")
-        verdicts.append(compare(disturbed, _run(calm_steps, services, options, unheld)))
-        if not verdicts[-1].findings:
-            return verdicts[-1]
-    return min(verdicts, key=lambda verdict: len(verdict.findings))
+        calm = _run(calm_steps, services, options, unheld)
+        verdict = compare(disturbed, calm)
+        tried.append((verdict, calm))
+        if not verdict.findings:
+            break
+    verdict, calm = min(tried, key=lambda pair: len(pair[0].findings))
+    if _is_stuck(calm):
+        return verdict
+    differences, coverage = _judge_wealth(calm, options.rules)
+    findings = verdict.findings + [Finding("wealth", text) for text in differences]
+    return verdict._replace(findings=findings, coverage=coverage)
+
+
+def _judge_wealth(calm: Result, rules: int) -> Judgement:
+    reported: defaultdict[str, dict[str, Decimal]] = defaultdict(dict)
+    for (who, unit), amount in calm.balances.items():
+        if who != SHEET:
+            reported[who][unit] = amount
+    if rules < RULES_12:
+        return Judgement([], Counter({f"{LEFT_OUT}rules version {rules}": len(reported)}))
+    requests = [Request(*x.step, x.busted) for x in calm.answers.values() if not x.refusal]
+    end = max([RECOVERED, *(request.at for request in requests)])
+    return judge_wealth(requests, calm.published, end, reported)
 
 
 def _calm_schedules(steps: list[Step], disturbed: Result) -> Iterator[list[Step]]:
@@ -78,7 +109,7 @@ def _refunded_withdrawals(disturbed: Result) -> list[Step]:
     if any(step.args[0].startswith("interest.") for step in disturbed.accepted("rule")):
         return []
     found = []
-    for step, refusal, retried_at, _ in disturbed.answers.values():
+    for step, refusal, retried_at, *_ in disturbed.answers.values():
         if step.verb == "wire_out" and retried_at and refusal.startswith("failed: "):
             found += [step._replace(verb="withdraw"), Step(retried_at, "deposit", step.args)]
     return found
@@ -156,9 +187,9 @@ def _late_liquidation(disturbed: Result, calm: Result) -> datetime | None:
         return None
     first = min(missing).at
     early = [trade for trade in extra if trade.at <= first]
-    liquidated = {trade.account_id for trade in early}
-    put_off = {x.instrument_id for x in missing if x.at == first and x.account_id not in liquidated}
-    if not put_off or any(x.at < first or x.instrument_id not in put_off for x in early):
+    liquidated = {trade.account for trade in early}
+    put_off = {x.symbol for x in missing if x.at == first and x.account not in liquidated}
+    if not put_off or any(x.at < first or x.symbol not in put_off for x in early):
         return None
     outages = [one for one in disturbed.outages if one.service == "clearing"]
     is_in_outage = any(one.began <= first <= one.ended + CALL_GRACE for one in outages)
@@ -184,7 +215,8 @@ def _overdrafts(result: Result) -> list[Finding]:
     """
     accounts = (step.args for step in result.accepted("account"))
     cash_accounts = {who for who, kind in accounts if kind in {"cash", "customer"}}
-    cash_accounts -= {step.args[0] for step in result.accepted("bust")}
+    busts = *result.accepted("bust"), *result.accepted("incident")
+    cash_accounts -= {step.args[0] for step in busts}
     return [
         Finding("negative", f"cash account {who} ends with {amount} {unit}")
         for (who, unit), amount in result.balances.items()

@@ -229,6 +229,18 @@ def _resting_orders(week: Week) -> None:
     week.requests += [week.rest, week.rest]
 
 
+def _fees(week: Week) -> None:
+    week.add(FUNDING, "fees", week.rng.choice((-100, 100)), 300, 200)
+
+
+def _late_busts(week: Week) -> None:
+    """One of Monday's trades is busted before it settles. `Week` busts some later ones too."""
+    week.customer("mistaken", "margin", 9000, DEF=100)
+    week.position("mistaken", "DEF", week.rng.choice((60, -60)), SHARES["DEF"])
+    week.add(moment("Tue", "08:21"), "incident", "mistaken", "DEF", "Mon", f"{OPENING:%H:%M}")
+    week.requests.append(week.trade)
+
+
 def _more_trades(week: Week) -> None:
     """For a feature that `Week` itself looks up."""
     week.requests.append(week.trade)
@@ -260,5 +272,7 @@ EXTRAS: dict[str, Callable[[Week], None]] = {
     "bank": _bank,
     "shards": _shards,
     "resting-orders": _resting_orders,
+    "fees": _fees,
+    "late-busts": _late_busts,
 }
 FEATURES = EVENTS | EXTRAS

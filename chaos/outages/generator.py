@@ -78,8 +78,9 @@ def _outages(week: Week, failures: Sequence[str]) -> None:
     def times_of(*verbs: str) -> list[datetime]:
         return [step.at for step in week.steps if step.verb in verbs and step.at > moment("Tue")]
 
+    requested = times_of("exercise", "apply_exercise", "incident")
     busy_times = {
-        "clearing": week.due * 3 + times_of("exercise", "apply_exercise") or times_of("open"),
+        "clearing": week.due * 3 + requested or times_of("open"),
         "funding": times_of("wire_in", "wire_out"),
         COURIER: times_of("send"),
     }

@@ -17,10 +17,11 @@ from chaos.outages.result import (
     Outage,
     Result,
     audit_clearing,
+    forced_trades,
     read_balances,
-    read_forced_trades,
 )
 from chaos.outages.schedule import FAILURES, OUTAGE_VERBS, RECOVERED, Step, due_times
+from chaos.outages.tape import read_tape
 from chaos.outages.venue import Failure, Stuck, Venue
 from exchange.client import ClientError, OutcomeUnknownError
 from exchange.rpc.catalogue import request_for
@@ -126,7 +127,8 @@ class _Player:
                 await self._request(number, step, retried_at)
                 return
             await self._deployment.tick()  # as the calm venue does instead of this request
-        self._result.answers[number] = Answer(step, refusal, retried_at, is_in_outage)
+        busted = self._requests.busted.get(self._requests.key, ())
+        self._result.answers[number] = Answer(step, refusal, retried_at, is_in_outage, busted)
 
     async def _disturb(self, step: Step) -> None:
         """A failure of a service that is down starts it first, and so interrupts its recovery."""
@@ -165,5 +167,6 @@ class _Player:
         if "funding" in self._deployment.services:
             result.findings += [Finding("bank", text) for text in await self._bank.problems()]
         for shard in self._deployment.shards:
-            result.forced_trades += await read_forced_trades(shard, times)
+            result.published += await read_tape(shard, times)
+        result.forced_trades = forced_trades(result.published)
         result.balances = await read_balances(self._admin, result.accepted("account"))

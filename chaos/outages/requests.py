@@ -2,24 +2,35 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
+from datetime import timedelta
 from decimal import Decimal
 from typing import Any
 
 from chaos.outages.bank import Bank
 from chaos.outages.schedule import EXPIRY_TIME, moment
 from exchange.client import AsyncClient, instrument
-from exchange.client.messages import AccountLimits, Instrument, MarginTier, Mark, PerpetualTerms
+from exchange.client.messages import (
+    AccountLimits,
+    FeeSchedule,
+    Instrument,
+    MarginTier,
+    Mark,
+    PerpetualTerms,
+)
 from exchange.model.units import DAY_NS, NS_PER_S
 from exchange.rpc.catalogue import request_for
 
 HOME, SECOND = "s1", "s2"
 MARK_VALID_NS = 3 * 3600 * NS_PER_S
 PRICE_UNITS = 10**9
+INCIDENT_PERIOD = timedelta(minutes=5)
+INCIDENT_POLL_S = 0.05
 
 SERVED_BY = {
     **dict.fromkeys(("rule", "announce", "final", "exercise", "abandon", "default"), "clearing"),
-    "contribute": "clearing",
+    **dict.fromkeys(("contribute", "incident"), "clearing"),
     **dict.fromkeys(("bank", "wire_in", "wire_out"), "funding"),
 }
 """The verbs that need a service. A node answers the others."""
@@ -44,14 +55,17 @@ class Requests:
 
     Attributes:
         key: the request id of the running step, which its retry has too.
+        busted: by request id, the trades that a step has busted.
     """
 
     def __init__(self, admin: AsyncClient, anonymous: AsyncClient, bank: Bank) -> None:
         self.key = ""
+        self.busted: dict[str, tuple[int, ...]] = {}
         self._admin = admin
         self._anonymous = anonymous
         self._bank = bank
         self._last_trades: dict[str, int] = {}
+        self._preview_ids: dict[str, str] = {}
 
     async def share(self, symbol: str, price: str, shard: str = HOME) -> None:
         """List a share."""
@@ -123,6 +137,13 @@ class Requests:
         for key in reversed(path.split(".")):
             patch = {key: patch}
         await self._ask("SetClearingRules", rules_json=json.dumps(patch))
+
+    async def fees(self, maker_ppm: str, taker_ppm: str, auction_ppm: str) -> None:
+        """Set the fees of all instruments."""
+        schedule = FeeSchedule(
+            maker_ppm=int(maker_ppm), taker_ppm=int(taker_ppm), auction_ppm=int(auction_ppm)
+        )
+        await self._admin.set_fee_schedule(schedule)
 
     async def announce(self, symbol: str, kind: str, day: str, *terms: str) -> None:
         """Announce a corporate action with its ex-date, and terms as NAME=VALUE."""
@@ -224,6 +245,28 @@ class Requests:
         if who not in self._last_trades:
             raise Refused(f"{who} has not traded")
         await self._admin.bust_trade(self._last_trades[who], "error")
+        self.busted[self.key] = (self._last_trades[who],)
+
+    async def incident(self, who: str, symbol: str, day: str, clock: str) -> None:
+        """Bust the member's trades of five minutes from a time, also after their trading day."""
+        start = moment(day, clock)
+        selection = {
+            "start_time": start,
+            "end_time": start + INCIDENT_PERIOD,
+            "instruments": [{"symbol": symbol}],
+            "member": holder(who)["member"],
+        }
+        if self.key not in self._preview_ids:  # a retry must be the same request
+            preview = await self._admin.call(request_for("PreviewIncident", selection=selection))
+            if not preview.preview_id:
+                raise Refused(next((x.refusal for x in preview.trades), "") or "no trade to bust")
+            self._preview_ids[self.key] = preview.preview_id
+        fields = {"selection": selection, "preview_id": self._preview_ids[self.key]}
+        answer = await self._ask("BustIncident", reason="error", **fields)
+        trades = await self._finished_incident(answer.incident.id)
+        self.busted[self.key] = tuple(x.trade_id for x in trades if x.status == "busted")
+        if not self.busted[self.key]:
+            raise Refused(trades[0].refusal)
 
     async def contribute(self, member: str, amount: str) -> None:
         """Pay into the default fund."""
@@ -261,8 +304,15 @@ class Requests:
         request = request_for("ExerciseOption", request_id=self.key, **holder(who), **fields)
         await self._client_of(who).call(request)
 
-    async def _ask(self, rpc: str, **fields: Any) -> None:
-        await self._admin.call(request_for(rpc, request_id=self.key, **fields))
+    async def _finished_incident(self, key: str) -> list[Any]:
+        while True:
+            trades = await self._admin.rows(request_for("ListIncidentTrades", incident_id=key))
+            if all(trade.status != "pending" for trade in trades):
+                return trades
+            await asyncio.sleep(INCIDENT_POLL_S)
+
+    async def _ask(self, rpc: str, **fields: Any) -> Any:
+        return await self._admin.call(request_for(rpc, request_id=self.key, **fields))
 
     async def _list(self, symbol: str, kind: str, price: str, shard: str, **terms: Any) -> None:
         terms |= {"currency": "USD", "mic": "XLOC", "tick_size": "0.01", "reference_price": price}

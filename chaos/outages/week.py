@@ -112,7 +112,7 @@ class Week:
         return self.rng.choice(("30%", "100%", "100%"))
 
     def trade(self, at: datetime) -> None:
-        """A customer trades with the maker. Staff may bust that."""
+        """A customer trades with the maker. Staff may bust that, also on the next day."""
         who, symbol = self.anyone()
         price = self.prices[symbol]
         is_long = (who, symbol) in self._longs
@@ -120,8 +120,12 @@ class Week:
             self.add(at, "sell", who, symbol, price, self.part())
         else:
             self.add(at, "buy", who, symbol, price + SPREAD, self.part() if symbol in SHARES else 2)
+        may_bust_late = "late-busts" in self.features and at < moment("Fri")
         if "busts" in self.features and self.rng.choice((True, False)):
             self.add(at + timedelta(minutes=self.rng.choice((11, 101))), "bust", who)
+        elif may_bust_late and self.rng.choice((True, False)):
+            when = DAYS[at.weekday()], f"{at:%H:%M:%S}"
+            self.add(at + timedelta(days=1, minutes=13), "incident", who, symbol, *when)
 
     def rest(self, at: datetime) -> None:
         """A customer leaves an order a little away from the market, where the next day may be."""

@@ -10,7 +10,7 @@ import pytest
 from chaos.outages.__main__ import main
 from chaos.outages.check import check
 from chaos.outages.generator import generate
-from chaos.outages.mutants import MUTANTS
+from chaos.outages.mutants import OUTAGE_MUTANTS
 from chaos.outages.schedule import parse
 from chaos.outages.venue import Options
 from exchange.engine.reference.accounts import uncleared
@@ -142,9 +142,9 @@ def test_the_short_week_passes_without_a_planted_fault(tmp_path, capsys):
     assert "refused" not in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("name", MUTANTS)
+@pytest.mark.parametrize("name", OUTAGE_MUTANTS)
 def test_a_planted_fault_is_found(name):
-    with MUTANTS[name].planted():
+    with OUTAGE_MUTANTS[name].planted():
         verdict = check(parse(SHORT_WEEK), Options())
 
     assert "balance" in verdict.kinds
