@@ -32,19 +32,26 @@ from bucket import object_sizes, serve_bucket
 from interfaces import describe
 from stored_formats import document_shapes
 from visitor import (
+    FEEDS,
+    TIMEOUT_S,
     closed_port,
     configure,
     configure_s3,
     exchange,
     offline,
+    part_kinds,
     reopen,
     run_postgres_tool,
+    service_rows,
     visit,
 )
 
+from cli.deployment.layouts import choose_layout
+from cli.local.cluster_files import lay_out
 from exchange import __version__
 from exchange.model.rules_version import NEWEST_RULES
 from exchange.model.venue.editions import DEFAULTS, EDITIONS, NEWEST_EDITION, default_of
+from exchange.services.runtime.folding.image_parts import PartKind
 from exchange.services.runtime.link.consumer import STEP_EVENTS
 from tests.conformance.postgres import postgres
 
@@ -52,6 +59,7 @@ SHAPES = {
     "killed": "--single",
     "encrypted": "--single",
     "sharded": "--single --shards 2",
+    "three-copies": "",
     "postgres": "",
     "cold": "",
 }
@@ -72,6 +80,18 @@ for name, module in list(sys.modules.items()):
 time.time = lambda: real.time() + {0}
 time.time_ns = lambda: real.time_ns() + {0} * 10**9
 """
+
+
+SAVING_IN_PARTS = """
+from exchange.services.runtime.folding import gradual_checkpoints, image_parts
+gradual_checkpoints.LARGE_ORDERS = 1
+image_parts.ORDERS_PER_PART = 2
+copy_log = gradual_checkpoints.GradualCheckpoints._copy_log
+gradual_checkpoints.GradualCheckpoints._copy_log = lambda self: (time.sleep(1), copy_log(self))
+"""
+"""The feeds save a few orders as they do 5,000, and so slowly that events arrive meanwhile."""
+
+SAVED_IN_PARTS = ("killed", "sharded")
 
 
 def run_all(v, text):
@@ -97,7 +117,12 @@ def fill(v, shape):
     v.notes["totp"] = v.rest("", "POST /auth/enrolment", invitation)["body"]["totpSecret"]
     enrolment = invitation | {"password": script.PASSWORD, "code": v.one_time_code()}
     assert v.rest("", "POST /auth/enrol", enrolment)["status"] == 200
+    if shape == "encrypted":  # documents need the key for personal data
+        v.notes["document"] = v.exctl("kyc upload alice {folder}/passport.pdf --account ivy")["id"]
     time.sleep(CHECKPOINT_S)
+    v.sign_in(script.SIGN_IN | {"code": v.one_time_code()})
+    assert v.rest("session", "POST /me/watchlists", script.WATCHLIST)["status"] == 200
+    v.notes["incident"] = v.exctl("incident list")["incidents"][0]["id"]
     fix, _ = script.log_on(v)
     fix.ask(f"35=D|11=f1|{script.FIX_ORDER}|38=3|44=101", 2)
     fix.ask(f"35=D|11=f2|{script.FIX_ORDER}|38=5|44=98")
@@ -110,6 +135,16 @@ def fill(v, shape):
     (v.folder / "keys.json").write_text(json.dumps(v.exctl("audit key")))
     if shape != "cold":  # retention would wait for this consumer
         v.swap_checkpoint(b"first")
+
+
+def leave_image_parts(v):
+    """Cause events until the checkpoints of both feeds have batches after their image."""
+    deadline = time.monotonic() + TIMEOUT_S
+    services = v.folder / "data/services"
+    while any(PartKind.BATCHES not in part_kinds(services / path) for path in FEEDS):
+        assert time.monotonic() < deadline
+        run_all(v, "record put filler key value")
+        time.sleep(0.5)
 
 
 def leave_fix_commits(v):
@@ -162,6 +197,9 @@ def trade(work, shape):
                 f"enable {folder}/master.key --data {data}",
             ):
                 assert "exit" not in offline(f"encryption {words}")
+        if shape == "three-copies":
+            layout = choose_layout(None, NEWEST_EDITION, None)  # as `exchange init` does
+            lay_out(data, 0, kinds=layout.kinds, on_single_copy=layout.on_single_copy)
         closed = closed_port(cleanup)  # so that the webhooks stay queued
         database = cleanup.enter_context(postgres()) if shape == "postgres" else ""
         alerts = 'surveillance.live_patterns = "all"'  # the script's case is a wash trade
@@ -177,6 +215,8 @@ def trade(work, shape):
                 assert "exit" not in offline(f"venue backup {folder}/backup --data {data}")
                 pack(folder, work / "backup.tar.xz", without="data")
                 shutil.rmtree(folder / "backup")
+            if shape in SAVED_IN_PARTS:
+                leave_image_parts(v)
             leave_fix_commits(v)
             kill(data)
         (folder / "notes.json").write_text(json.dumps(notes))
@@ -207,6 +247,13 @@ def move_to_bucket(work):
     shutil.rmtree(folder)
 
 
+def wait_for_services(v):
+    deadline = time.monotonic() + TIMEOUT_S
+    while {one["state"] for one in service_rows(v.exctl("service list"))} != {"running"}:
+        assert time.monotonic() < deadline
+        time.sleep(0.5)
+
+
 def ask(work, shape, name):
     """Open the shape's archive and write the answers."""
     answers = {}
@@ -215,6 +262,7 @@ def ask(work, shape, name):
         serve_bucket(Path(folder, "bucket")) as bucket,
         reopen(work / f"{shape}.tar.xz", Path(folder), bucket=bucket) as v,
     ):
+        wait_for_services(v)
         time.sleep(10)
         for questions in script.parts(shape):
             for label, question in questions(v):
@@ -225,10 +273,10 @@ def ask(work, shape, name):
     (work / f"{shape}-{name}.json").write_text(json.dumps(answers))
 
 
-def at(days, work, *call):
+def at(days, work, *call, patch=""):
     """Call a function in a process whose clock, and that of its children, is shifted."""
     with tempfile.TemporaryDirectory() as folder:
-        Path(folder, "sitecustomize.py").write_text(SHIFTED_CLOCK.format(days * 86_400))
+        Path(folder, "sitecustomize.py").write_text(SHIFTED_CLOCK.format(days * 86_400) + patch)
         path = os.pathsep.join(map(str, (folder, Path.cwd(), Path(__file__).parent)))
         program = f"import record; record.{call[0]}(record.Path({str(work)!r}), *{call[1:]})"
         subprocess.check_call(
@@ -237,7 +285,7 @@ def at(days, work, *call):
 
 
 def record_venue(out, shape):
-    at(-400, out, "trade", shape)
+    at(-400, out, "trade", shape, patch=SAVING_IN_PARTS if shape in SAVED_IN_PARTS else "")
     if shape == "cold":
         at(-380, out, "move_to_bucket")
     for made in (shape, "backup") if shape == "sharded" else (shape,):
@@ -250,6 +298,10 @@ def record_answers(out, shape):
         at(days, out, "ask", shape, days)
         answers.append(json.loads((path := out / f"{shape}-{days}.json").read_text()))
         path.unlink()
+    today, later = answers
+    for label, answer in today.items():  # `stable` would keep nothing of such a pair
+        if isinstance(answer, dict) and ("exit" in answer) != ("exit" in later[label]):
+            raise RuntimeError(f"{label} failed once: {answer} or {later[label]}")
     write_json(out / f"{shape}.json.gz", stable(*answers))
 
 

@@ -1,4 +1,4 @@
-"""A paper venue that replays a perpetual serves the bots of releases 0.3.0 and 0.4.0."""
+"""A paper venue that replays a perpetual serves the bots of releases 0.3.0 and later."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ async def paper_venue(folder, ask, *options, release=None, name="binance-futures
         exchange("down")
 
 
-@pytest.mark.parametrize("release", [None, "0.3.0", "0.4.0"])
+@pytest.mark.parametrize("release", [None, "0.3.0", "0.4.0", "0.5.0"])
 async def test_spot_and_futures_bots_trade_on_a_directory_of_any_release(tmp_path, release):
     coins, cash, position = 1000, 10_000_000, 0
     async with paper_venue(tmp_path, 3000, release=release) as bot:

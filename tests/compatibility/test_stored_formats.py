@@ -45,6 +45,16 @@ RELEASED_STORES = {
         "orders": (2, 1),
         "surveillance": (2, 1),
     },
+    "0.5.0": {
+        **_UNCHANGED,
+        "audit": (1, 1),
+        "clearing": (5, 1),
+        "consolidator": (1, 0),
+        "funding": (3, 1),
+        "identity": (1, 10),
+        "orders": (2, 1),
+        "surveillance": (2, 2),
+    },
 }
 """Each store's version and number of additions."""
 
@@ -81,6 +91,14 @@ async def migrated(name, path, *versions, additions=0):
         await store.close()
 
 
+async def check_migrations(name, path, version, additions, scratch):
+    schema = await migrated(name, path)
+
+    assert schema
+    assert await migrated(name, scratch / "old", version, additions=additions) == schema
+    assert await migrated(name, path, None) == await migrated(name, scratch / "new", None)
+
+
 @pytest.fixture(scope="module")
 def released(tmp_path_factory):
     folder = tmp_path_factory.mktemp("released")
@@ -95,12 +113,15 @@ def released(tmp_path_factory):
 async def test_released_migrations_give_the_released_schema(release, name, released, tmp_path):
     file = "surveillance/webhooks.sqlite" if name == "webhooks" else f"{name}/store.sqlite"
     path = released / release / "data/services" / file
-    version, additions = RELEASED_STORES[release][name]
-    schema = await migrated(name, path)
+    await check_migrations(name, path, *RELEASED_STORES[release][name], tmp_path)
 
-    assert schema
-    assert await migrated(name, tmp_path / "old", version, additions=additions) == schema
-    assert await migrated(name, path, None) == await migrated(name, tmp_path / "new", None)
+
+async def test_released_migrations_give_the_order_stores_of_a_sharded_venue(tmp_path):
+    """Only a store that is split by shard has version 3."""
+    extract(HERE / "0.5.0/sharded.tar.xz", tmp_path, "/orders/")
+    for place in ("data", "data/shards/s2"):
+        folder = tmp_path / place / "services/orders"
+        await check_migrations("orders", folder / "store.sqlite", 3, 1, folder)
 
 
 @pytest.mark.parametrize("name", STORES)

@@ -15,7 +15,7 @@ from tests.compatibility import venue_script as script
 from tests.compatibility.answers import differences, outline, stable
 from tests.compatibility.bucket import serve_bucket
 from tests.compatibility.cold_checks import check_trade_indexes, unread_parts
-from tests.compatibility.visitor import TIMEOUT_S, exchange, extract, reopen, visit
+from tests.compatibility.visitor import TIMEOUT_S, exchange, extract, reopen, service_rows, visit
 from tests.released_build import released_python
 
 RELEASE = Path(__file__).with_name("0.2.0")
@@ -23,8 +23,13 @@ VENUES = {
     "0.2.0": ("killed", "sharded", "encrypted", "backup", "cluster"),
     "0.3.0": ("killed", "sharded", "encrypted", "backup", "postgres"),
     "0.4.0": ("killed", "sharded", "encrypted", "backup", "postgres", "cold"),
+    "0.5.0": ("killed", "sharded", "encrypted", "backup", "postgres", "cold", "three-copies"),
 }
-ALARMED = {"0.3.0": ("consolidator", "itch"), "0.4.0": ("consolidator",)}
+ALARMED = {
+    "0.3.0": ("consolidator", "itch"),
+    "0.4.0": ("consolidator",),
+    "0.5.0": ("consolidator",),
+}
 """The outside feed is down, and the perpetual's largest order does not fit into ITCH. A restore
 also pauses withdrawals."""
 
@@ -34,7 +39,7 @@ def running_versions(v, alarmed=()):
     deadline = time.monotonic() + TIMEOUT_S
     while True:
         answer = v.exctl("service list")
-        rows = [one for part in answer.get("output", [answer]) for one in part.get("services", ())]
+        rows = service_rows(answer)
         is_healthy = "exit" not in answer or (
             alarmed and all(one["healthy"] or one["name"] in alarmed for one in rows)
         )
@@ -42,6 +47,14 @@ def running_versions(v, alarmed=()):
             return {one["version"] for one in rows}
         assert time.monotonic() < deadline, answer
         time.sleep(0.1)
+
+
+def check_three_copies(v):
+    """Two data nodes would serve without the third, so each must show that it has the log."""
+    register = v.exctl(f"cluster wait --for {TIMEOUT_S}s")
+    assert "exit" not in register, register
+    assert sorted(register["in_sync"]) == ["n1", "n2", "n3"]
+    assert not list(v.folder.glob("data/nodes/*/data/quarantine/*"))
 
 
 @pytest.mark.slow
@@ -73,14 +86,18 @@ def test_a_released_venue_has_its_content_and_gives_the_released_answers(release
             check_trade_indexes(bucket)
         alarmed = ALARMED.get(release, ()) + (("funding",) if script.has_forked(v) else ())
         running_versions(v, alarmed)
+        if shape == "three-copies":
+            check_three_copies(v)
         sheets = v.exctl("ledger balance-sheet")["sheets"]
         opened = {(x["name"], x["asset"]): x["amount"] for one in sheets for x in one["lines"]}
         assert opened["owed:collateral", "USD"] == "5000"
         assert "due:unexplained" not in {name for name, _ in opened}
         before = v.exctl("edition show")
         assert before["edition"] == release.removesuffix(".0")
-        assert before["is_named"] == script.is_since_0_4(v.notes)
-        if v.notes["flags"]:  # a cluster's nodes may still be joining
+        assert before["is_named"] == script.is_since("0.4.0", v.notes)
+        if (
+            v.notes["flags"] or shape == "three-copies"
+        ):  # another cluster's nodes may still be joining
             assert "exit" not in (upgraded := v.exctl("cluster upgrade --yes")), upgraded
             assert v.exctl("edition show") == before | {"is_named": release != "0.3.0"}
 

@@ -6,9 +6,11 @@ Questions are given as `(label, function)`. Labels are the keys of the recorded 
 from __future__ import annotations
 
 import hashlib
+import re
 from functools import partial
 
 import grpc
+from packaging.version import Version
 
 from exchange.api.v1.runtime_service_pb2 import ReplayEventsRequest, SubscribeEventsRequest
 from exchange.api.v1.runtime_service_pb2_grpc import EventServiceStub
@@ -26,6 +28,7 @@ restrict add --member bob --symbol BTC-USD --reason insider
 record put desk notice/1 "Early close"
 index define TOP ABC
 user add rita --role risk
+member add hedger
 kyc require on
 kyc import-sanctions {folder}/sanctions.csv --list eu
 account add alice ivy
@@ -66,6 +69,20 @@ member add finance
 ledger own finance
 account add bob closing
 account reduce-only bob closing
+cash adjust hedger hedger USD 20000 --reason wire
+perpetual position-mode hedge --member hedger
+perpetual margin P-PERP add 2000 --member hedger
+order submit --member hedger --cl-ord-id h1 P-PERP buy 0.25 2000 --position-side long
+order submit --member mm1 --cl-ord-id p4 P-PERP buy 0.125 1999 --tif GTC
+order submit --member hedger --cl-ord-id h2 P-PERP sell 0.125 1999 --position-side short
+order submit --member hedger --cl-ord-id h3 ABC buy 2 101
+order submit --member hedger --cl-ord-id h4 ABC buy 1 97 --tif GTC --extended-hours
+incident bust --from -10m --to now --symbol ABC --party hedger --reason runaway --yes
+clearing configure commissions.alice.bp=5
+funding set BTC --network BEP20
+funding set-network BTC ERC20 --deposits-paused --withdrawal-fee 0.0001
+funding import-addresses BEP20 {folder}/addresses.csv --fresh
+deposit request BTC 0.5 --member hedger
 """
 BRACKET = {
     "symbol": "ABC",
@@ -88,7 +105,10 @@ PAYMENTS = {
 FILES = {
     "sanctions.csv": "name,id\nExample Holdings,EU-1\n",
     "owners.csv": "owner,member\ngroup,bob\ngroup,mm1\n",
+    "addresses.csv": "address\n" + "".join(f"0x{number:040x}\n" for number in range(1, 31)),
+    "passport.pdf": "%PDF-1.4\n%%EOF\n",
 }
+WATCHLIST = {"changes": [{"name": "Shares", "add": ["XYZ", "ABC"]}]}
 MIDDLE = """
 perpetual set P-PERP --funding-interval 8h
 funding settle {deposited} completed --reference "wire 4711"
@@ -97,6 +117,7 @@ funding claim {paid}
 funding settle {paid} completed --reference "wire 4712"
 liabilities publish
 surveillance comment {alert} "asked the member"
+surveillance rank
 clearing settle --through {settle}
 audit seal
 audit rotate
@@ -244,6 +265,22 @@ order show --member alice bracket
 order history --member mm2
 funding stops
 """
+STORED_SINCE_0_5 = """
+perpetual position-mode --member hedger
+perpetual positions --member hedger
+order show --member hedger h4
+order history --member hedger
+incident list
+incident show {incident}
+funding addresses
+funding addresses 0x0000000000000000000000000000000000000001
+surveillance cases --status all
+kyc documents alice --account ivy
+"""
+CHANGES_SINCE_0_5 = """
+order submit --member hedger --cl-ord-id h5 P-PERP buy 0.125 1990 --position-side short
+perpetual position-mode one-way --member hedger
+"""
 STORED_IN_BUCKET = """
 audit trail --symbol XYZ --all
 clearing journal
@@ -301,17 +338,14 @@ def lines(text):
     return text.strip().splitlines()
 
 
-def is_since_0_3(notes):
-    return "release" in notes
-
-
-def is_since_0_4(notes):
-    return is_since_0_3(notes) and notes["release"] != "0.3.0"
+def is_since(release, notes):
+    """Whether this release or a later one recorded a venue. The notes of 0.2.0 name none."""
+    return Version(notes.get("release", "0.2.0")) >= Version(release)
 
 
 def has_forked(v):
     """From rules version 10, a restore starts a new history, with new ITCH and FIX sessions."""
-    return is_since_0_3(v.notes) and (v.folder / "backup").exists()
+    return is_since("0.3.0", v.notes) and (v.folder / "backup").exists()
 
 
 def log_on(v):
@@ -347,7 +381,7 @@ def stored_content(v):
             yield f"Binance {path}", partial(v.binance, user, f"GET {path}")
     for channel in STORED_CHANNELS:
         yield f"WebSocket {channel}", lambda channel=channel: subscribe(v, channel)[0]
-    if is_since_0_3(v.notes):
+    if is_since("0.3.0", v.notes):
         pruned = NEEDS_WHOLE_LOG if (v.folder / "bucket").exists() else ()
         for words in lines(STORED_SINCE_0_3):
             if not words.startswith(pruned):
@@ -357,7 +391,9 @@ def stored_content(v):
                 yield f"REST {path}", partial(v.rest, "alice", f"GET {path}")
         for path in STORED_FUTURES.split():
             yield f"Binance futures {path}", partial(v.binance, "alice", f"GET /fapi/{path}")
-    for words in lines(STORED_SINCE_0_4) if is_since_0_4(v.notes) else ():
+    for words in lines(STORED_SINCE_0_4) if is_since("0.4.0", v.notes) else ():
+        yield f"exctl {words}", partial(v.exctl, words)
+    for words in lines(STORED_SINCE_0_5) if is_since("0.5.0", v.notes) else ():
         yield f"exctl {words}", partial(v.exctl, words)
 
 
@@ -384,11 +420,33 @@ def bucket_content(v):
     yield "bucket replay", partial(replay_archive, v)
 
 
+def read_document(v):
+    answer = v.exctl("kyc download {document} {folder}/downloaded")
+    assert "exit" not in answer, answer
+    return (v.folder / "downloaded").read_text()
+
+
+def release_holds(v):
+    """Confirm, as staff do after a start of the whole venue, that its data is the newest."""
+    answers = {}
+    for stop in v.exctl("funding stops")["stops"]:
+        gap = re.search(r"\((\S+Z/\S+Z)\)", stop["reason"])
+        option = f"--gap {gap[1]}" if gap else ""
+        answers[stop["target"]] = v.exctl(f"funding release {stop['target']} {option}")
+    return answers
+
+
 def resumed_sessions(v):
     """Questions, each asked once, that go on from what services stored."""
     yield "checkpoint", partial(v.swap_checkpoint, b"second")
     sign_in = SIGN_IN | {"code": v.one_time_code()}
-    yield "sign in", partial(v.rest, "", "POST /auth/sign-in", sign_in)
+    yield "sign in", partial(v.sign_in, sign_in)
+    if is_since("0.5.0", v.notes):
+        yield "watchlists", partial(v.rest, "session", "GET /me/watchlists")
+        if not has_forked(v):
+            yield "release holds", partial(release_holds, v)
+    if "document" in v.notes:
+        yield "KYC document", partial(read_document, v)
     v.session, logon = log_on(v)
     yield "FIX logon", lambda: logon
     if (v.folder / "bucket").exists():  # the log is pruned beyond this session's last report
@@ -429,7 +487,9 @@ def trading(v):
         yield f"WebSocket update {name}", receive
     request = {"id": 1, "method": "depth", "params": {"symbol": "XYZ"}}
     yield "Binance WebSocket API", v.websocket("/ws-api/v3", request)
-    for words in lines(CHANGES_SINCE_0_3) if is_since_0_3(v.notes) else ():
+    for words in lines(CHANGES_SINCE_0_5) if is_since("0.5.0", v.notes) else ():
+        yield f"exctl changes {words}", partial(v.exctl, words)
+    for words in lines(CHANGES_SINCE_0_3) if is_since("0.3.0", v.notes) else ():
         yield f"exctl changes {words}", partial(v.exctl, words)
 
 
@@ -464,6 +524,6 @@ def parts(shape):
     """What a venue is asked. A restored one may issue other ids, so it does not trade."""
     if shape == "cold":
         return stored_content, bucket_content, resumed_sessions
-    if shape in {"killed", "sharded", "postgres"}:
+    if shape in {"killed", "sharded", "postgres", "three-copies"}:
         return stored_content, resumed_sessions, trading, figures
     return stored_content, resumed_sessions

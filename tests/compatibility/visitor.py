@@ -25,6 +25,7 @@ from pathlib import Path
 from unittest import mock
 
 import aiohttp
+import psycopg
 import tomli_w
 from click.testing import CliRunner
 from cryptography.hazmat.primitives.hashes import SHA1
@@ -70,6 +71,7 @@ ONE_PROCESS = "split = false\n"
 """For services.toml: a start then imports the libraries once."""
 
 SQL_STORES = "algos audit clearing consolidator fix funding identity orders surveillance"
+FEEDS = ("marketdata/tape.sqlite", "itch/feed.sqlite")
 
 
 def exchange(words, python=(sys.executable,)):
@@ -91,11 +93,26 @@ def offline(words):
     return documents[0] if len(documents) == 1 else documents
 
 
+def service_rows(answer):
+    """The services in the answer of `exctl service list`, whatever its exit status."""
+    return [one for part in answer.get("output", [answer]) for one in part.get("services", ())]
+
+
 def closed_port(cleanup):
     """An address of ours that refuses connections."""
     bound = cleanup.enter_context(socket.socket())
     bound.bind(("127.0.0.1", 0))
     return f"127.0.0.1:{bound.getsockname()[1]}"
+
+
+def _read_only(path):
+    return closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True))
+
+
+def part_kinds(path):
+    """The kinds of image parts that a feed's checkpoint has."""
+    with _read_only(path) as db:
+        return {kind for (kind,) in db.execute("SELECT kind FROM image_parts")}
 
 
 def run_postgres_tool(name, url, *arguments):
@@ -237,6 +254,13 @@ class Visitor:
         generator = TOTP(base64.b32decode(self.notes["totp"]), 6, SHA1(), 30)  # noqa: S303
         return generator.generate(time.time()).decode()
 
+    def sign_in(self, request):
+        """Keeps the token of the new session as the user "session"."""
+        answer = self.rest("", "POST /auth/sign-in", request)
+        assert answer["status"] == 200, answer
+        self.notes["session"] = answer["body"]["session"]["accessToken"]
+        return answer
+
     def swap_checkpoint(self, state):
         """Run a service of our own that saves a checkpoint; returns the one that it found."""
         found = []
@@ -311,7 +335,8 @@ def relocate(data):
         new = dict(zip(old, free_ports(len(old)), strict=True))
         for config in configs:
             config.write_text(port.sub(lambda found: str(new[found[0]]), config.read_text()))
-        assert "exit" not in offline(f"pki init {data}/certificates --nodes n1,n2,arbiter,dr")
+        names = ",".join(config.parent.name for config in configs)
+        assert "exit" not in offline(f"pki init {data}/certificates --nodes {names}")
         shutil.copytree(data / "certificates", data / "pki", dirs_exist_ok=True)
         shutil.rmtree(data / "certificates")
 
@@ -323,12 +348,36 @@ def extract(archive, folder, containing=""):
         file.extractall(folder, [one for one in file if containing in one.name])  # noqa: S202
 
 
+def adopt_stores(data):
+    """Make unpacked stores the originals. From 0.5.0, a store notices a copy by its inode."""
+    for path in data.rglob("store.sqlite"):
+        # The reader closes last, so SQLite's write-ahead log stays as the kill left it.
+        with _read_only(path) as reader:
+            rows = reader.execute("SELECT service FROM service_state WHERE service LIKE '%#.inode'")
+            for (row,) in rows.fetchall():
+                with closing(sqlite3.connect(path)) as db, db:
+                    inode = path.stat().st_ino % 2**63
+                    db.execute("UPDATE service_state SET seq = ? WHERE service = ?", (inode, row))
+
+
+def _redirect_webhooks(data, database, url):
+    """From 0.5.0, a service on PostgreSQL keeps its queue there."""
+    if (path := data / "services/surveillance/webhooks.sqlite").exists():
+        with closing(sqlite3.connect(path)) as db, db:
+            db.execute("UPDATE outbox SET url = ?", (url,))
+    else:
+        with psycopg.connect(database) as db:
+            db.execute("UPDATE webhooks_surveillance SET url = %s", (url,))
+
+
 @contextmanager
 def reopen(archive, folder, settings=ONE_PROCESS, *, bucket=None, after_days=NEVER_DAYS):
     """Visit a recorded venue or backup. Its queued webhooks arrive in the visitor's `webhooks`."""
     extract(archive, folder)
     data, notes = folder / "data", json.loads((folder / "notes.json").read_text())
-    if not data.exists():
+    if data.exists():
+        adopt_stores(data)
+    else:
         verb = "venue" if (folder / "backup/venue.json").exists() else "backup"
         done = offline(f"{verb} restore {folder}/backup --data {data}")
         assert "exit" not in done, done
@@ -350,8 +399,7 @@ def reopen(archive, folder, settings=ONE_PROCESS, *, bucket=None, after_days=NEV
         configure(folder, url, closed_port(cleanup) if has_feed else "", database, settings)
         if (folder / "bucket").exists():
             configure_s3(data, bucket.endpoint, after_days)
-        with closing(sqlite3.connect(data / "services/surveillance/webhooks.sqlite")) as db, db:
-            db.execute("UPDATE outbox SET url = ?", (url,))
+        _redirect_webhooks(data, database, url)
         flags = f"--port 0 {notes['flags']}" if notes["flags"] else ""
         visitor = cleanup.enter_context(visit(folder, notes, flags))
         visitor.webhooks = server.received

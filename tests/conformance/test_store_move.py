@@ -151,7 +151,13 @@ async def test_a_repeat_finishes_an_interrupted_move(
 
 @pytest.mark.parametrize(
     ("release", "shape"),
-    [("0.2.0", "killed"), ("0.3.0", "encrypted"), ("0.4.0", "encrypted"), ("0.4.0", "cold")],
+    [
+        ("0.2.0", "killed"),
+        ("0.3.0", "encrypted"),
+        ("0.4.0", "encrypted"),
+        ("0.4.0", "cold"),
+        ("0.5.0", "encrypted"),
+    ],
 )
 def test_a_released_venue_gives_its_answers_after_a_move(
     release, shape, url, tmp_path, monkeypatch
