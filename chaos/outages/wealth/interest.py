@@ -2,12 +2,14 @@
 
 Interest on a loan is payable as it accrues, and interest on cash counts only once it is booked.
 
-An account's cash has a bound in two cases, and is exact otherwise:
+An account's cash has a bound in three cases, and is exact otherwise:
 
 - A delivery may have failed, because a seller lacked the securities or a cash account the money.
   The judge does not work out who is served first. Interest then lies between that with all of the
   account's doubtful payments settled, and that with all of its doubtful receipts settled.
 - With shards, each rounds its own part, which can make a cent for each month.
+- The venue keeps each day's interest in cash units, so a sum that ends in exactly half a cent can
+  be rounded either way.
 """
 
 from __future__ import annotations
@@ -22,6 +24,7 @@ from chaos.outages.wealth.ledger import CENT, Ledger, Unsettled, member_of, to_c
 
 YEAR_DAYS = 360
 ZERO = Fraction()
+CASH_UNIT = Fraction(1, 10**18)
 
 
 class Interest:
@@ -38,7 +41,8 @@ class Interest:
         if any(self.rates_bp.values()):
             for account in ledger.kinds:
                 least, most = _settled_cash(ledger, account)
-                self._days[account].append((self._daily(least), self._daily(most)))
+                accrued = self._daily(least) - CASH_UNIT, self._daily(most) + CASH_UNIT
+                self._days[account].append(accrued)
         if (ledger.today + timedelta(days=1)).day == 1:
             for account, days in self._days.items():
                 self._book(account, sum(x for x, _ in days), sum(x for _, x in days))
@@ -59,7 +63,7 @@ class Interest:
         high = to_cents(Fraction(most))
         self._ledger.credit(account, (low + high) / 2)
         self._ledger.bounds[account] += (high - low) / 2
-        if self._ledger.shards and least < 0:
+        if self._ledger.shards and least < -CENT / 2:
             self._ledger.bounds[account] += CENT
 
 

@@ -71,6 +71,16 @@ def test_only_a_delivery_that_may_fail_gives_interest_a_bound(delivery, cash, is
     assert (BOUNDED in judgement.coverage) == (not delivery)
 
 
+@pytest.mark.parametrize(("cash", "is_right"), [("60.00", True), ("60.01", True), ("60.02", False)])
+def test_half_a_cent_of_interest_can_be_rounded_either_way(cash, is_right):
+    """60 earn a sixth of a cent on each of the three days until the month ends."""
+    steps = "Mon 08:00 account cy cash\nMon 08:00 deposit cy 60\n"
+
+    judgement = judged(steps + "Mon 08:00 rule interest.USD.credit_bp 100", cy={"USD": cash})
+
+    assert any(text.startswith("cy ") for text in judgement.differences) != is_right
+
+
 @pytest.mark.parametrize(
     ("step", "coverage"),
     [
