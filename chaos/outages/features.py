@@ -223,6 +223,10 @@ def _shards(week: Week) -> None:
 
     _holders(week, week.far_share)
     week.requests += [request, request]
+    for due in sorted(set(week.due)):  # while clearing is down, a fence must hold these back
+        for who in week.rng.sample(list(week.customers), min(len(week.customers), 3)):
+            source = SECOND if week.customers[who][0] == week.far_share else HOME
+            week.add(due + timedelta(minutes=97), "send", who, source, "100%")
 
 
 def _resting_orders(week: Week) -> None:

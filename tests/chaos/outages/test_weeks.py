@@ -25,7 +25,7 @@ WEEKS = {
 }
 """After a change to the generator, check the seeds of this file with `make mutants`."""
 
-SEND_BEHIND_A_FENCE = 31, "expiry,shards"
+SEND_BEHIND_A_FENCE = 15, "expiry,shards"
 
 
 def play(seed, features, engine):
