@@ -14,7 +14,7 @@ from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import ModuleType
 from typing import Any, cast
 
-from storage.moved import MEMBERS, MOVED
+from storage.moved import FORWARDED, MEMBERS, MOVED
 
 
 class MemberAlias:
@@ -112,7 +112,7 @@ class Aliases:
             if place := self._names.get(owner, {}).get(name):
                 home, _, renamed = place.partition(":")
                 return getattr(import_module(home), renamed or name)
-            if f"{owner}.{name}" in self._modules:
+            if f"{owner}.{name}" in self._modules or f"{owner}.{name}" in FORWARDED:
                 return import_module(f"{owner}.{name}")
             if fallback:
                 return fallback(name)

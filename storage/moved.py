@@ -10,6 +10,9 @@
     "module:A B": "other.module"         names that left a module, whether or not it still exists
     "module:Old": "other.module:New"     a name that changed
 
+`FORWARDED` has the former paths that a manual or example showed. Each is a real file instead of a
+row, because type checkers cannot see an alias.
+
 `renamed.py` has the names and class members that changed in place.
 
 In `MOVED`, a place that starts with a dot is in the old module's package.
@@ -20,7 +23,16 @@ from __future__ import annotations
 
 from storage.renamed import MEMBERS, RENAMED
 
-__all__ = ["MEMBERS", "MOVED"]
+__all__ = ["FORWARDED", "MEMBERS", "MOVED"]
+
+FORWARDED = (
+    "exchange.model.batch",
+    "exchange.model.event_columns",
+    "exchange.model.instrument",
+    "exchange.services.itch.decode",
+    "exchange.services.runtime.merged_events",
+    "exchange.services.runtime.webhooks",
+)
 
 GROUPED = {
     "chaos.checks": "checker facts fold history journal_reader",
@@ -118,12 +130,10 @@ GROUPED = {
     "exchange.gateway.services.orders": "order_queries order_scan order_servicer position_scan",
     "exchange.gateway.services.runtime": "event_servicer record_servicer runtime_servicer",
     "exchange.gateway.services.shards": "shard_servicer shard_transfer_servicer transfer_totals",
-    "exchange.model.batches": (
-        "batch event_columns event_scan excerpt level_notes order_marks packed_batch"
-    ),
+    "exchange.model.batches": ("event_scan excerpt level_notes order_marks packed_batch"),
     "exchange.model.market": (
         "auction_command auction_event band corporate_action dark field_ranges former_terms "
-        "instrument matching_rules runaway trading_rules"
+        "matching_rules runaway trading_rules"
     ),
     "exchange.model.money": "margin payments perpetual risk risk_command risk_event transfer",
     "exchange.model.notation": "currencies decimals identifiers nasdaq_limits price_scale spelling",
@@ -160,7 +170,7 @@ GROUPED = {
     "exchange.services.runtime.access": (
         "access_events approvals authentication grpc_host listeners revoked_certificates"
     ),
-    "exchange.services.runtime.folding": "local_cache merged_events starting",
+    "exchange.services.runtime.folding": "local_cache starting",
     "exchange.services.runtime.hosting": (
         "checkpoint_rewind host monitoring process progress roles runner supervisor worker"
     ),
@@ -168,7 +178,7 @@ GROUPED = {
     "exchange.services.runtime.link": (
         "cluster_link consumer lease reference_data shard_logs shared_stream venue_directory"
     ),
-    "exchange.services.runtime.outbound": "mail outside_venue webhooks",
+    "exchange.services.runtime.outbound": "mail outside_venue",
     "exchange.services.runtime.peers": "announcements history_reading order_history parties",
     "exchange.services.runtime.state": (
         "bulk checkpoint postgres rebuild_request rebuilding rewinding store store_errors "
@@ -307,7 +317,6 @@ MOVED = {
     "exchange.older_rules.exit_limits": "exchange.services.web.trading.older_rules.exit_limits",
     "exchange.older_rules.new_sub_accounts": "exchange.services.identity.accounts.older_rules",
     "exchange.older_rules.order_lists": "exchange.services.web.trading.older_rules.order_lists",
-    "exchange.services.itch.decode": "exchange.protocols.itch",
     "exchange.services.itch.mold": "exchange.protocols.moldudp64",
     "exchange.services.runtime.link": ".cluster",
     "storage.memory:MemoryMeta": "chaos.sim.memory_stores",
