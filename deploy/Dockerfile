@@ -1,4 +1,4 @@
-# Build from the repository root: docker build -f deploy/Dockerfile -t lockstep:0.5.0 .
+# Build from the repository root: docker build -f deploy/Dockerfile -t lockstep:0.6.0 .
 # tests/conformance/test_image.py runs these steps without Docker.
 
 # pg_dump refuses a newer server, and Debian's is older than PostgreSQL 18.

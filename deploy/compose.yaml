@@ -2,7 +2,7 @@
 name: lockstep
 
 x-process: &process
-  image: lockstep:0.5.0
+  image: lockstep:0.6.0
   user: ${LOCKSTEP_USER:?set it to UID:GID of the owner of var/venue}
   command: [exchange, serve, --config, /venue/node.toml]
   # From `exchange init --s3`.

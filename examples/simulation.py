@@ -25,7 +25,7 @@ def main() -> None:
     parser.add_argument("--engine", choices=BUILT_ENGINES, default=AUTO)
     options = parser.parse_args()
     chance = random.Random(options.seed)
-    market = Market(options.engine, edition="0.5")
+    market = Market(options.engine, edition="0.6")
     market.add_instrument("ABC", tick="0.01")
     fair_cents, trades = 10_000, []
     for _ in range(options.orders):

@@ -29,5 +29,5 @@ from storage.aliases import keep_released_paths
 
 keep_released_paths(__name__)
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 __all__ = ["__version__"]

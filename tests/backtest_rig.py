@@ -9,6 +9,7 @@ import databento_dbn as dbn
 
 from exchange.backtest import Backtest, Strategy, open_recordings
 from exchange.backtest.replay.bar_data import bar_blocks
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.tidy_source import ROOT
 
 MAKER_FILE = str(ROOT / "examples/strategies/maker.py")
@@ -116,7 +117,7 @@ def trades_of(results):
 def replayed(*paths, strategy=None, **options):
     """The market and the results after a run without latency."""
     options = {"feed_latency": 0, "order_latency": 0} | options
-    backtest = Backtest(open_recordings(*paths), **options)
+    backtest = Backtest(open_recordings(*paths), **{"edition": NEWEST_EDITION} | options)
     return backtest.market, backtest.run(strategy or Strategy())
 
 

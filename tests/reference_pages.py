@@ -17,6 +17,7 @@ from exchange.alarms.prometheus_rules import rules_yaml
 from exchange.config import NodeConfig
 from exchange.model.store import namespaces
 from exchange.model.venue.editions import DEFAULTS, EDITIONS
+from exchange.model.versions.rules_version import RULES_VERSIONS
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.settings import Settings
 from tests.manual.alarm_pages import alarms_page, monitoring_page
@@ -109,7 +110,7 @@ def _section(title, path, struct):
 
 
 def compatibility_page():
-    """The page as it is written, with the table of editions between its two comments."""
+    """The page as it is written, with the tables of editions and rules between their comments."""
     head = ["Setting", *EDITIONS, f"Under {EDITIONS[-1]}", "Safeguard"]
     rows = [
         [
@@ -120,10 +121,19 @@ def compatibility_page():
         ]
         for key, row in DEFAULTS.items()
     ]
-    table = [f"| {' | '.join(cells)} |" for cells in (head, ["---"] * len(head), *rows)]
-    page = (ROOT / "docs/reference/compatibility.md").read_text("utf-8")
-    before, start, _, end, after = re.split(r"(<!--.*-->)", page)
-    return "\n".join([before + start, "", *table, "", end + after])
+    versions = [
+        [str(row.number), row.release, str(row.snapshot_format), row.changes]
+        for row in reversed(RULES_VERSIONS.values())
+    ]
+    parts = re.split(r"(<!--.*-->)", (ROOT / "docs/reference/compatibility.md").read_text("utf-8"))
+    parts[2] = _generated_table(head, rows)
+    parts[6] = _generated_table(["Version", "Release", "Snapshot format", "Changes"], versions)
+    return "".join(parts)
+
+
+def _generated_table(head, rows):
+    lines = [f"| {' | '.join(cells)} |" for cells in (head, ["---"] * len(head), *rows)]
+    return "\n".join(["", "", *lines, "", ""])
 
 
 def configuration_page():

@@ -14,6 +14,7 @@ import pytest
 
 from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.port import REFERENCE
+from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.scenario import parse, run, venue
 from exchange.scenario.statement import Scenario, Statement
 from tests.effort import often
@@ -33,7 +34,7 @@ def test_scenario_holds(path: Path, engine: str, monkeypatch: pytest.MonkeyPatch
     if engine == REFERENCE:  # the slow test below restarts it after every entry
         monkeypatch.setattr(venue, "RESTARTS_MAX", often(2, thorough=venue.RESTARTS_MAX))
 
-    outcome = run(_parsed(path), (engine,))
+    outcome = run(_parsed(path), (engine,), rules=NEWEST_RULES)
 
     assert outcome.differences == []
     assert outcome.text == path.read_text(encoding="utf-8")
@@ -50,7 +51,7 @@ def test_every_expectation_of_the_scenario_is_compared(path: Path) -> None:
     commands = [one for one in scenario.statements if one.expectations]
     spoiled = [_spoiled(one) if one.expectations else one for one in scenario.statements]
 
-    outcome = run(replace(scenario, statements=tuple(spoiled)))
+    outcome = run(replace(scenario, statements=tuple(spoiled)), rules=NEWEST_RULES)
 
     assert commands
     assert [one.line_no for one in outcome.differences] == [one.line_no for one in commands]

@@ -9,6 +9,7 @@ import pytest
 
 from exchange.client import ClientError, Terms
 from exchange.model.enums import OrderFlag
+from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.node.market.active_rules import ActiveRules
 from exchange.sim import Market
 from tests.exchange.services.fix.test_gateway import trader
@@ -65,7 +66,7 @@ async def test_older_rules_refuse_them(tmp_path, monkeypatch):
 
 
 def test_the_library_takes_them():
-    market = Market()
+    market = Market(edition=NEWEST_EDITION)
     market.add_instrument("ABC")
 
     market.submit(

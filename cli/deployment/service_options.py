@@ -31,6 +31,7 @@ class ServiceOptions:
         database: the URL of an existing cluster; "" = SQLite on one host, or else Patroni.
         acme_server: "" = no Caddy.
         template: of the venue file; "" = none.
+        edition: that the venue file names; None = the template's.
     """
 
     hosts: tuple[str, ...]
@@ -41,6 +42,7 @@ class ServiceOptions:
     template: str
     s3: ObjectStore | None
     backs_up_to_s3: bool
+    edition: str | None = None
 
     def deployment(self, nodes: Sequence[ClusterNode]) -> Deployment:
         """Raises OperatorFault."""
@@ -75,7 +77,7 @@ class ServiceOptions:
         if self.s3:
             self.s3.write_environment(venue)
         if self.template:
-            write_venue_file(venue, self.template)
+            write_venue_file(venue, self.template, self.edition)
         if self.hosts:
             self._write_services(venue, nodes, deployment)
         write_monitoring(venue, venue_parts.read_nodes(venue), deployment, job)

@@ -18,6 +18,7 @@ from exchange.client.messages import NodeStatus
 from exchange.files.disk_forecast import WARNING_DAYS
 from exchange.model.venue.editions import DEFAULTS
 from exchange.model.venue.findings import Finding, some_of
+from exchange.model.versions.rules_version import RULES_12
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.ipc.directory_lock import lease_holder
 from exchange.services.runtime.state.store_errors import outage_cause
@@ -212,14 +213,14 @@ def coverage(venue: ProcessReports) -> Iterator[Finding]:
 
 
 def versions(venue: ProcessReports) -> Iterator[Finding]:
-    """An upgrade has been finished."""
+    """An upgrade has been finished. A venue that passed under release 0.5.0 only gets a warning."""
     for shard, view in venue.shards.items():
         if (node := view.foremost) and node.engine and (rules := rules_of(node))[0] < rules[1]:
             yield Finding(
                 "rules",
                 f"{shard or 'the market'} runs rules version {rules[0]}, not {rules[1]}",
                 "exctl cluster upgrade" + (f" --shard {shard}" if shard else ""),
-                serious=True,
+                serious=rules[0] < RULES_12,
             )
     releases = {node.version for node in venue.nodes.values()}
     releases |= {one.version for one in venue.services if one.state in {"running", "standby"}}

@@ -79,6 +79,22 @@ class Edition(click.ParamType[str]):
             self.fail(str(error), param, ctx)
 
 
+class Rules(click.ParamType[int]):
+    """A click parameter type for the number of a rules version."""
+
+    name = "version"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
+        """The number, or a usage error that lists the known ones."""
+        from exchange.model.versions.rules_version import parse_rules
+
+        try:
+            return parse_rules(value)
+        except ValueError as error:
+            self.fail(str(error), param, ctx)
+
+
 EDITION = Edition()
+RULES = Rules()
 NUMBER = Number()
 CODE = Code()

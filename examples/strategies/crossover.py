@@ -1,6 +1,6 @@
 """Hold an instrument while its fast moving average is above the slow one, with a stop.
 
-exchange backtest examples/strategies/crossover.py BARS.csv --edition 0.5 --capital 10000
+exchange backtest examples/strategies/crossover.py BARS.csv --edition 0.6 --capital 10000
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Join the best bid and the best offer, within a position limit.
 
-exchange backtest examples/strategies/maker.py DATA --edition 0.5 --report maker.html
+exchange backtest examples/strategies/maker.py DATA --edition 0.6 --report maker.html
 exctl strategy run examples/strategies/maker.py ABC --member alice
 """
 

@@ -37,6 +37,7 @@ from exchange.model.notation.decimals import decimal_places
 from exchange.model.orders.retirement import IdWindow, SetIdWindow
 from exchange.model.units import DAY_NS, LARGE_QTY_MAX, NS_PER_S
 from exchange.model.venue.editions import default_of, library_edition
+from exchange.model.versions.rules_version import RULES_11
 from exchange.scenario.venue import START_NS
 from exchange.schedule.moments import show_moment
 from exchange.sim import Market, Result
@@ -64,9 +65,11 @@ class Backtest:
         terms: by symbol, further arguments of `Market.add_instrument` for a recording.
         seed: of the latencies and the agents' timers.
         engine: as for `Market`.
-        capital: the strategy's money at the start. Under edition 0.5 it limits the positions.
+        capital: the strategy's money at the start. From edition 0.5 it limits the positions.
         leverage: makes the capital the cross margin of the perpetuals, which can be liquidated.
-        edition: selects the defaults, such as "0.5". Without one they are those of 0.4.
+        edition: selects the defaults and the rules version of its release, such as "0.6". Without
+            one, the run has the defaults of 0.4 on rules version 12.
+        rules: a rules version to run instead.
 
     Attributes:
         market: the `exchange.sim` market. Set fees, and the limits and funds of the member
@@ -85,6 +88,7 @@ class Backtest:
         capital: a.Number = 0,
         leverage: int = 0,
         edition: str | None = None,
+        rules: int | None = None,
     ) -> None:
         self._edition = library_edition(edition)
         self._recordings = list(recordings)
@@ -97,7 +101,7 @@ class Backtest:
         if feed_latency == "recorded":
             feed_latency = None
         first_ns = min((one.first_ns for one in self._recordings), default=START_NS)
-        self._market = Market(engine, start_ns=first_ns, edition=self._edition)
+        self._market = Market(engine, start_ns=first_ns, edition=edition, rules=rules)
         self._market.apply(SetIdWindow(ID_WINDOW, "", OPERATOR))
         self._venue = SimulatedVenue(self._market)
         self.market: Market = SharedMarket(
@@ -154,7 +158,7 @@ class Backtest:
         self._venue.contracts[one.symbol] = named
         self._recorded[one.symbol] = RecordedOrders(self._venue, one.symbol, one)
         is_protected = not is_margined and default_of(self._edition, "price_protection")
-        if is_protected and trades_on_bars(recording):
+        if is_protected and self._market.rules >= RULES_11 and trades_on_bars(recording):
             self._market.set_price_protection(one.symbol, 0)  # the engine sees few of the prices
 
     def add_instrument(
@@ -225,6 +229,7 @@ class Backtest:
             "agents": agents,
             "seed": self._seed,
             "edition": self._edition,
+            "rules": self._market.rules,
         }
         if self._capital:
             recorder.add_capital(self._capital)

@@ -9,6 +9,7 @@ from exchange.engine.reference.engine import ReferenceEngine
 from exchange.engine.reference.snapshot.canonical import encode_state
 from exchange.engine.reference.state import State
 from exchange.errors import OperatorFault
+from exchange.model.versions.rules_version import parse_rules
 from exchange.native.built_from import load_fresh, why_absent
 
 AUTO = "auto"
@@ -42,9 +43,12 @@ def build_engine(name: str) -> Engine:
 
 
 def genesis_snapshot(rules_version: int) -> bytes:
-    """The snapshot of an engine that has applied nothing and runs this rules version."""
+    """The snapshot of an engine that has applied nothing and runs this rules version.
+
+    Raises ValueError for an unknown version.
+    """
     state = State()
-    state.rules_version = rules_version
+    state.rules_version = parse_rules(rules_version)
     return encode_state(state)
 
 

@@ -10,6 +10,7 @@
     order_statements  terms                                  what members send
     the other *_statements                                   what operators send
     render         render_market  render_money               events as `<` lines
+    versions                                                 the edition and rules version
     decimals       instrument_fields                         numbers and fields as people write them
 
 Above the engine, below nothing: only `exchange scenario run` and the tests use it. It knows no rule

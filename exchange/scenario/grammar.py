@@ -77,6 +77,7 @@ SETUP: dict[str, LineSyntax] = {
     "sub_account": LineSyntax("sub_account MEMBER MAIN.NAME", (2, 2)),
     "phase": LineSyntax("phase SYMBOL PHASE", (2, 2)),
     "time": LineSyntax("time +5m", (1, 1)),
+    "venue": LineSyntax("venue [edition=0.6] [rules=13]", (0, 0), _set("edition rules")),
 }
 
 COMMANDS: dict[str, LineSyntax] = {

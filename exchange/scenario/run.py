@@ -30,6 +30,7 @@ from exchange.scenario.risk_statements import RiskStatements
 from exchange.scenario.state_checks import StateChecks
 from exchange.scenario.statement import LineTokens, Scenario, Statement, StatementKind
 from exchange.scenario.venue import Venue
+from exchange.scenario.versions import VENUE, ScenarioVersions, versions_of
 
 _NOT_SUPPORTED = "_NOT_SUPPORTED"
 
@@ -56,26 +57,39 @@ class ScenarioResult(NamedTuple):
     text: str
 
 
-def run(scenario: Scenario, engine_names: Sequence[str] = (REFERENCE,)) -> ScenarioResult:
+def run(
+    scenario: Scenario,
+    engine_names: Sequence[str] = (REFERENCE,),
+    *,
+    edition: str | None = None,
+    rules: int | None = None,
+) -> ScenarioResult:
     """Run a scenario from genesis.
 
     Args:
         scenario: as parsed.
         engine_names: engines that must agree byte for byte; the first is the one compared.
+        edition: as for a simulation; it wins over that of the file's `venue` line.
+        rules: a rules version to run instead of the edition's or the file's.
 
     Raises:
         MalformedScenario: a statement cannot be carried out as it is written, or (its kind
             UnsupportedScenario) needs what the engine version does not have.
+        OperatorFault: `edition` or `rules` is unknown, or they do not fit together.
     """
-    return _ScenarioRun(scenario, engine_names).to_its_end()
+    return _ScenarioRun(scenario, engine_names, versions_of(scenario, edition, rules)).to_its_end()
 
 
 class _ScenarioRun:
     """One execution of a scenario: it runs each statement and collects the mismatches."""
 
-    def __init__(self, scenario: Scenario, engine_names: Sequence[str]) -> None:
+    def __init__(
+        self, scenario: Scenario, engine_names: Sequence[str], versions: ScenarioVersions
+    ) -> None:
         self._scenario = scenario
-        self._venue = Venue(engine_names)
+        self._venue = Venue(engine_names, rules=versions.rules)
+        for command in versions.opening_commands():
+            self._venue.apply(command)
         names = OrderNames()
         parties = ScenarioParties(self._venue, names)
         self._renderer = EventRenderer(self._venue, names, parties)
@@ -87,6 +101,7 @@ class _ScenarioRun:
         margins = MarginStatements(self._venue, names, parties)
         operators = OperatorStatements(self._venue, names, parties, market)
         self._setup: dict[str, Callable[[LineTokens], list[Event]]] = {
+            VENUE: lambda _: [],  # `versions_of` has read it
             "instrument": operators.instrument,
             "member": risk.member,
             "account": parties.set_account,

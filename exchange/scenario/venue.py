@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from exchange.engine.build import build_engine
+from exchange.engine.build import build_engine, genesis_snapshot
 from exchange.engine.port import Engine
 from exchange.errors import check
 from exchange.model.command import Command
@@ -18,7 +18,14 @@ from exchange.model.event import Event
 from exchange.model.layout import CodecError
 from exchange.model.market.instrument import Instrument
 from exchange.model.units import TIMESTAMP_MAX_NS
-from exchange.model.wire.codec import BatchStatus, decode_batch, encode_command, encode_entry
+from exchange.model.venue.editions import LIBRARY_RULES
+from exchange.model.wire.codec import (
+    BatchStatus,
+    decode_batch,
+    encode_command,
+    encode_entry,
+    newer_command,
+)
 from exchange.scenario.faults import StatementFault
 
 START_NS = 1_767_571_200_000_000_000
@@ -35,11 +42,15 @@ class Venue:
         engine_names: as `build_engine` knows them; the first one answers the queries.
         keeps_log: False = forget entries and events once they are returned. They are 2 kB an order,
             and what `verify` and `events` are about: a long simulation does without.
+        rules: the rules version at the start. An unknown one raises ValueError.
     """
 
-    def __init__(self, engine_names: Sequence[str], *, keeps_log: bool = True) -> None:
+    def __init__(
+        self, engine_names: Sequence[str], *, keeps_log: bool = True, rules: int = LIBRARY_RULES
+    ) -> None:
         self._names = tuple(engine_names)
-        self._engines = [build_engine(name) for name in self._names]
+        self._genesis = genesis_snapshot(rules)
+        self._engines = [self._new_engine(name) for name in self._names]
         self._keeps_log = keeps_log
         self._log: list[bytes] = []
         self._batches: list[bytes] = []
@@ -47,6 +58,11 @@ class Venue:
         self.events: list[Event] = []
         self.now_ns = START_NS
         self.epoch = 1
+
+    def _new_engine(self, name: str) -> Engine:
+        engine = build_engine(name)
+        engine.restore(self._genesis)
+        return engine
 
     @property
     def engine(self) -> Engine:
@@ -63,13 +79,19 @@ class Venue:
         """Log one command (None: an entry of timers only), apply it, return its events.
 
         Raises:
-            StatementFault: a value of the command does not fit its field in the log, or the
-                engines answer differently.
+            StatementFault: a value of the command does not fit its field in the log, the command
+                needs later rules, or the engines answer differently.
         """
         try:
             body = encode_command(command, session_id) if command is not None else b""
         except CodecError as error:
             raise StatementFault(f"this cannot be written in the log: {error}") from error
+        if newer := newer_command(body, self.engine.rules_version):
+            kind, needed = newer
+            raise StatementFault(
+                f"this {kind.name} needs rules version {needed} and the scenario runs version "
+                f"{self.engine.rules_version}; choose a later edition or rules version"
+            )
         index = self.engine.applied_index + 1
         entry = encode_entry(index, self.epoch, self.now_ns, int(command is not None), body)
         batches = [engine.apply(entry) for engine in self._engines]
@@ -123,7 +145,7 @@ class Venue:
         return found
 
     def _replay(self, name: str, digest: bytes, *, restarts: bool) -> list[str]:
-        engine = build_engine(name)
+        engine = self._new_engine(name)
         how = "replayed with restarts from snapshots" if restarts else "replayed"
         every = max(1, len(self._log) // RESTARTS_MAX)
         for index, (entry, batch) in enumerate(zip(self._log, self._batches, strict=True), 1):

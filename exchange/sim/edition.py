@@ -9,23 +9,24 @@ from exchange.engine.port import Engine
 from exchange.model.command import Command
 from exchange.model.store.namespaces import SETTINGS
 from exchange.model.store.record_store import PutRecord
-from exchange.model.venue.editions import LIBRARY_EDITION, default_of, implied_edition
+from exchange.model.venue.editions import LIBRARY_EDITION, implied_edition, library_rules
 from exchange.model.venue.venue_settings import SIM_EDITION
 from exchange.model.versions.rules_version import RULES_11
 from exchange.sim.log import OPERATOR
 
 
-def select_rules(engine: Engine, edition: str) -> None:
-    """Give an unused engine the rules version of an edition."""
-    rules = default_of(edition, "sim_rules")
-    if rules != "newest":
-        engine.restore(genesis_snapshot(int(rules)))
+def select_rules(engine: Engine, edition: str | None, rules: int | None = None) -> None:
+    """Give an unused engine the rules version that `library_rules` selects. Raises ValueError."""
+    version = library_rules(edition, rules)
+    if version != engine.rules_version:
+        engine.restore(genesis_snapshot(version))
 
 
 def opening_commands(engine: Engine, edition: str) -> list[Command]:
     """The first log entry.
 
-    Editions up to 0.4 need no record, so their events keep the released sequence numbers.
+    On their own rules, editions up to 0.4 need no record, so their events keep the released
+    sequence numbers.
     """
     if edition == edition_of(engine):
         return []

@@ -13,18 +13,16 @@ from exchange.engine.port import Engine
 from exchange.errors import check
 from exchange.model.batches import event_scan
 from exchange.model.batches.batch import EventBatch
-from exchange.model.command import Command, CommandKind, CreateAccount, CreateMember
+from exchange.model.command import Command, CreateAccount, CreateMember
 from exchange.model.event import AccountChanged, AdminRejected, InstrumentChanged, MemberChanged
 from exchange.model.market.field_ranges import REQUIREMENTS
 from exchange.model.reject import TEXT, RejectReason
 from exchange.model.venue.editions import NEWEST_EDITION
-from exchange.model.versions.rules_version import NEWEST_RULES, rules_needed
 from exchange.model.wire.codec import (
     ENTRY_COMMANDS_MAX,
-    command_kinds,
     encode_command,
     encode_entry,
-    extended_kinds,
+    newer_command,
 )
 from exchange.model.wire.records import COMMAND_KIND
 from exchange.sim import native
@@ -78,7 +76,7 @@ class EngineDriver:
         if len(commands) > ENTRY_COMMANDS_MAX:
             raise ValueError(f"commands: {len(commands)} given, at most {ENTRY_COMMANDS_MAX} fit")
         body = b"".join(encode_command(self._named(one, no)) for no, one in enumerate(commands))
-        if commands and self.engine.rules_version < NEWEST_RULES:
+        if commands:
             self._refuse_newer_commands(body)
         index = self._position[0] + 1
         raw = self.engine.apply(encode_entry(index, 1, self.now_ns, len(commands), body))
@@ -126,17 +124,13 @@ class EngineDriver:
 
     def _refuse_newer_commands(self, body: bytes) -> None:
         """The engine would ignore what its rules version does not know."""
-        kinds = command_kinds(body)
-        if CommandKind.ACTIVATE_RULES in kinds:
-            return
         version = self.engine.rules_version
-        needed = {kind: rules_needed(kind) for kind in kinds} | extended_kinds(body, version)
-        for kind, needed_version in needed.items():
-            if needed_version > version:
-                raise ValueError(
-                    f"edition: this {CommandKind(kind).name} needs rules version {needed_version} "
-                    f"and this market runs version {version}; use edition {NEWEST_EDITION}"
-                )
+        if newer := newer_command(body, version):
+            kind, needed = newer
+            raise ValueError(
+                f"edition: this {kind.name} needs rules version {needed} and this market runs "
+                f"version {version}; use edition {NEWEST_EDITION}, or rules={needed}"
+            )
 
     def _named(self, command: Any, command_no: int) -> Any:
         if type(command) not in COMMAND_KIND:

@@ -62,7 +62,9 @@ class Market(RiskControls, Perpetuals):
         engine: "native", "reference", or "auto" for the fastest one installed.
         start_ns: the clock's first reading, in nanoseconds since 1970.
         record: keep all events until `drain` is called.
-        edition: selects the defaults, such as "0.5". Without one they are those of 0.4.
+        edition: selects the defaults and the rules version of its release, such as "0.6". Without
+            one, the market has the defaults of 0.4 on rules version 12.
+        rules: a rules version to run instead.
     """
 
     def __init__(
@@ -72,14 +74,14 @@ class Market(RiskControls, Perpetuals):
         start_ns: int = START_NS,
         record: bool = False,
         edition: str | None = None,
+        rules: int | None = None,
     ) -> None:
         a.check_names("engine", [engine], (AUTO, *ENGINE_NAMES))
-        edition = library_edition(edition)
         new_engine = build_engine(engine)
-        select_rules(new_engine, edition)
+        select_rules(new_engine, edition, rules)
         self._attach(new_engine, record=record)
         self._log.run_timers(a.unsigned("start_ns", start_ns))
-        self._log.append(opening_commands(new_engine, edition))
+        self._log.append(opening_commands(new_engine, library_edition(edition)))
 
     def _attach(self, engine: Engine, *, record: bool) -> None:
         self._log = EngineDriver(engine, record=record)
@@ -353,6 +355,11 @@ class Market(RiskControls, Perpetuals):
     def edition(self) -> str:
         """The edition whose defaults apply."""
         return edition_of(self.engine)
+
+    @property
+    def rules(self) -> int:
+        """The rules version that the engine runs."""
+        return self.engine.rules_version
 
     @property
     def engine(self) -> Engine:

@@ -12,6 +12,7 @@ from exchange.files.documents import convert, load
 from exchange.model.command import Command
 from exchange.model.market.auction_command import SetDayEnds, SetSchedule
 from exchange.model.market.trading_rules import DayEnd
+from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.model.versions.rules_version import RULES_12
 from exchange.schedule.document import FORMAT, ScheduleFile
 from exchange.schedule.faults import ScheduleFault
@@ -42,7 +43,7 @@ def schedule_commands(
     if sessions and engine.rules_version < RULES_12:
         raise ValueError(
             f"schedule: sessions need rules version {RULES_12} and this market runs version "
-            f'{engine.rules_version}; create it with edition="0.5"'
+            f'{engine.rules_version}; create it with edition="{NEWEST_EDITION}"'
         )
     scope = instrument_id(symbol or None), int(kind or 0)
     commands: list[Command] = [SetSchedule(*scope, plan.steps, "", OPERATOR, sessions)]

@@ -1,6 +1,6 @@
 """A test venue's clock, and the hooks by which the node and the gateways of this process read it.
 
-Under edition 0.5 it is the time of the whole process. Before, only the market follows it.
+From edition 0.5 it is the time of the whole process. Before, only the market follows it.
 """
 
 from __future__ import annotations

@@ -77,28 +77,36 @@ class VenueControls:
         self._setup: Setup | None = None
         self._recordings: list[Recording] = []
         self._start_ns = self._own_start_ns = 0  # of the copy, and as the setup gave it
-        self._first_edition: str | None = None  # the default of later setups
+        self._first_versions: dict[str, Any] = {}  # edition and rules: defaults of later setups
         self._follower: ClockFollower | None = None
         self._follower_numbers = count_from(1)
         faults.before_request, faults.before_order = self._before_request, self._before_order
         faults.check_candles = self._check_candles
 
     async def describe(self) -> dict[str, Any]:
-        """Addresses, keys, symbols and the edition."""
+        """Addresses, keys, symbols, the edition and the rules version."""
         web, fix, grpc = (self._relays[name].address for name in ("http", "fix", "grpc"))
         places = {"url": f"http://{web}", "ws_url": f"ws://{web}", "fix": fix, "grpc": grpc}
         symbols = [contract.symbol for contract in self._contracts]
-        versions = {"edition": self._site.node.core.directory.edition, "protocol": PROTOCOL}
+        directory = self._site.node.core.directory
+        versions = {
+            "edition": directory.edition,
+            "rules": directory.rules_version,
+            "protocol": PROTOCOL,
+        }
         return places | {"keys": self._keys, "symbols": symbols} | versions
 
     async def set_up(self, **given: Any) -> dict[str, Any]:
         """Restart with a new setup. If the venue refuses it, it starts with the one before."""
-        given.setdefault("edition", self._first_edition)
+        given = self._first_versions | given
         start = given.pop("start", None)
         setup = documents.convert(given, Setup)
         edition = library_edition(setup.edition)
-        self._first_edition = self._first_edition or edition
-        setup, start_ns = replace(setup, edition=edition), 0
+        rules = setup.rules_version()
+        if not self._first_versions:
+            self._first_versions = {"edition": setup.edition, "rules": setup.rules}
+        setup = replace(setup, edition=edition, rules=rules)
+        start_ns = 0
         if start is not None:
             _require_one_clock("start", edition)
             start_ns = moment_ns("start", start)
@@ -126,7 +134,7 @@ class VenueControls:
         try:
             await self.stop()
             self._restart_clock(edition, first_ns, is_running=False)
-            await site.start_node(from_copy=False, edition=edition)
+            await site.start_node(from_copy=False, edition=edition, rules=setup.rules_version())
             with issuing_again(self._keys) if keeps_keys else nullcontext():
                 keys = await setup.apply(site.operator, listings)
             await PaperMarket(site.operator, site.maker).open([one.symbol for one in listings])
@@ -434,7 +442,7 @@ class VenueControls:
 
 def _require_one_clock(what: str, edition: str) -> None:
     if not default_of(edition, "test_one_clock"):
-        raise ValueError(f'{what} needs edition="0.5", and this venue has {edition}')
+        raise ValueError(f'{what} needs edition="0.5" or later, and this venue has {edition}')
 
 
 class _Level(NamedTuple):

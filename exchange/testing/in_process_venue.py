@@ -18,8 +18,10 @@ from exchange.backtest.mirror import MAKER
 from exchange.client import AsyncClient
 from exchange.config.node_config import NodeConfig
 from exchange.model.venue.editions import LIBRARY_EDITION
+from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.node.composition import Node
 from exchange.node.market import host
+from exchange.node.market.active_rules import ActiveRules
 from exchange.node_api.servicers.access import access_servicer
 from exchange.rpc.access.identities import KEY_PREFIX
 from exchange.services.marketdata import service as marketdata
@@ -54,8 +56,10 @@ class InProcessVenue:
         services = {name: load_service(name) for name in SERVICES}
         self._plan = make_plan(services, own | {"data_dir": "services"}, self._data)
 
-    async def start_node(self, *, from_copy: bool, edition: str = LIBRARY_EDITION) -> None:
-        """Start from the copy, which keeps its edition, or empty with `edition`."""
+    async def start_node(
+        self, *, from_copy: bool, edition: str = LIBRARY_EDITION, rules: int = NEWEST_RULES
+    ) -> None:
+        """Start from the copy, which keeps its edition and rules, or empty with those given."""
         if self._data.exists():
             shutil.rmtree(self._data)
         if from_copy:
@@ -67,6 +71,7 @@ class InProcessVenue:
             edition=edition,
             order_path="python",  # it reads the clock for each entry
         )
+        self._running.enter_context(patch.object(ActiveRules, "for_new_market", lambda _: rules))
         with patch.object(host, "clock_of", lambda _: self.clock):
             self.node, enter = Node(config), self._running.enter_async_context
             await self.node.start()

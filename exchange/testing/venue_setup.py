@@ -21,7 +21,8 @@ from exchange.client import AsyncClient
 from exchange.client.messages import FeeSchedule
 from exchange.files.extras import install_hint
 from exchange.model.notation.spelling import suggestion
-from exchange.model.venue.editions import default_of, library_edition
+from exchange.model.venue.editions import LIBRARY_RULES, default_of, library_edition, library_rules
+from exchange.model.versions.rules_version import RULES_11
 from exchange.sim.arguments import check_names
 
 if TYPE_CHECKING:
@@ -41,9 +42,10 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
 
     Attributes:
         maker_ppm, taker_ppm: by default Binance's under the Binance profile, and else 0.
-        binance_profile: by default it is on under edition 0.5, or if a setting of it is given.
+        binance_profile: by default it is on from edition 0.5, or if a setting of it is given.
         exchange_info: saved answers of Binance, from which it takes filters and limits.
         without: the rules of it that are off.
+        rules: a rules version to run instead of the edition's.
     """
 
     markets: dict[str, dict[str, Any]] | list[str] = []
@@ -60,6 +62,19 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
     binance_profile: bool | None = None
     exchange_info: tuple[str, ...] | str = ()
     without: tuple[str, ...] | str = ()
+    rules: int | str | None = None
+
+    def rules_version(self) -> int:
+        """The rules version that the venue runs. Raises ValueError."""
+        version = library_rules(self.edition, self.rules)
+        if version >= RULES_11:
+            return version
+        if self.rules is None:  # release 0.5.0 first gave a test venue these editions
+            return LIBRARY_RULES
+        raise ValueError(
+            f"rules: a test venue needs rules version {RULES_11} or later, not {version}; "
+            "a simulation or backtest can run older ones"
+        )
 
     def recordings(self) -> list[Recording]:
         """Open the recordings of `replay`. Raises ValueError."""

@@ -33,7 +33,7 @@ class Cross(Strategy):
             self.submit(bar.symbol, "buy" if side > 0 else "sell", 20 if self.side else 10)
             self.side = side
 
-backtest = Backtest(open_recordings(sys.argv[1]), capital=100_000, edition="0.5")
+backtest = Backtest(open_recordings(sys.argv[1]), capital=100_000, edition="0.6")
 results = backtest.run(Cross())
 print(len(results.fills), "fills")
 """

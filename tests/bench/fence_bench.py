@@ -83,7 +83,7 @@ async def _is_clearing_up(admin):
 
 def _run(holders, where):
     exchange, data = [sys.executable, "-m", "cli.exchange"], ["--data", str(where)]
-    up = ["up", "--detach", "--single", "--port=0", "--edition=0.5", "--no-services"]
+    up = ["up", "--detach", "--single", "--port=0", "--edition=0.6", "--no-services"]
     subprocess.check_output([*exchange, *up, *data])
     try:
         endpoint = json.loads((where / "endpoint.json").read_text())["endpoint"]

@@ -1,6 +1,6 @@
 """Replicated OUCH over the floor, with new orders alone and with a market maker's mix.
 
-The exchange is `exchange up --auth --edition 0.5 --no-services`, with 32 sessions on funded cash
+The exchange is `exchange up --auth --edition 0.6 --no-services`, with 32 sessions on funded cash
 accounts. It takes turns with the floor, each newly started and alone on the machine. A reject, a
 missing answer or a standby that falls out of sync ends the run. Needs Linux and g++.
 

@@ -105,7 +105,7 @@ def brokers():
 
 
 def demo(days=7):
-    market = Market(record=True, edition="0.5")
+    market = Market(record=True, edition="0.6")
     terms = {"reference_price": 100 * 10**9, "tick_size": 10**7, "qty_decimals": 0, "lot_size": 1}
     share = SimpleNamespace(symbol="ABC", base_asset="", currency="USD", last_px=0, **terms)
     prices = FairPrices([share], random.Random(1))

@@ -162,7 +162,7 @@ def test_a_backup_has_the_services_and_runs_on_other_ports_beside_the_original(v
 def test_a_shard_is_left_out_while_an_account_is_above_its_new_share(tmp_path):
     def start(count):
         exchange("down", "--data", str(tmp_path))
-        done = up(tmp_path, "--shards", count, "--single", "--port", "0", "--edition", "0.5")
+        done = up(tmp_path, "--shards", count, "--single", "--port", "0", "--edition", "0.6")
         assert done.returncode == 0, done.stderr
         return Exctl(Up(tmp_path).endpoint), done.stdout + done.stderr
 

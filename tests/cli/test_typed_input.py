@@ -86,7 +86,7 @@ def test_an_ambiguous_delivery_is_refused_from_edition_05(typed):
     try:
         assert "means 0.00000002 BTC-USD" in typed(line).stderr
     finally:
-        typed("edition set 0.5 --yes")
+        typed("edition set 0.6 --yes")
 
 
 def test_displayed_units_in_every_command(typed, exctl, monkeypatch):

@@ -1,7 +1,8 @@
 """Seeded simulations and backtests that use only what release 0.3.0 had.
 
-Run as `research_programs.py KIND SEEDS FOLDER`, it prints each seed's outcome as JSON. It imports
-nothing from the tests, so that a release can run it.
+Run as `research_programs.py KIND SEEDS FOLDER [ARGUMENTS]`, it prints each seed's outcome as JSON.
+ARGUMENTS is a JSON object for `Market` or `Backtest`. It imports nothing from the tests, so that a
+release can run it.
 """
 
 from __future__ import annotations
@@ -194,4 +195,6 @@ def outcome(kind, seed, folder, **options):
 
 if __name__ == "__main__":
     seeds = range(int(sys.argv[2]))
-    json.dump([outcome(sys.argv[1], seed, Path(sys.argv[3])) for seed in seeds], sys.stdout)
+    arguments = json.loads(sys.argv[4]) if sys.argv[4:] else {}
+    outcomes = [outcome(sys.argv[1], seed, Path(sys.argv[3]), **arguments) for seed in seeds]
+    json.dump(outcomes, sys.stdout)

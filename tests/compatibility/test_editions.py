@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from exchange.model.venue.editions import DEFAULTS, default_of, implied_edition
+from exchange.model.venue.editions import DEFAULTS, default_of, edition_notice, implied_edition
 from tests.released_build import RELEASES
 
 RECORDINGS = sorted(Path(__file__).parent.glob("*/editions.json.gz"))
@@ -23,6 +23,8 @@ def read_columns(path):
 @pytest.mark.parametrize("path", RECORDINGS, ids=lambda path: path.parent.name)
 def test_a_released_edition_keeps_its_defaults(path):
     for edition, column in read_columns(path).items():
+        if column.get("sim_rules") == "newest":  # of the edition's own release
+            column["sim_rules"] = str(RELEASES[f"{edition}.0"].rules)
         assert {key: default_of(edition, key) for key in column} == column, edition
 
 
@@ -36,3 +38,8 @@ def test_a_later_setting_has_one_value_in_all_released_editions():
 @pytest.mark.parametrize("release", RELEASES)
 def test_a_venue_that_names_no_edition_keeps_the_one_it_had(release):
     assert implied_edition(RELEASES[release].rules) == RELEASES[release].implied_edition
+
+
+@pytest.mark.parametrize("edition", ["0.5", "0.6"])
+def test_a_venue_from_edition_0_5_announces_only_its_name(edition):
+    assert edition_notice(edition, is_named=True) == f"edition {edition}"

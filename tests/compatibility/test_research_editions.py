@@ -27,21 +27,44 @@ KNOWN_DIFFERENCES = {
 """By seed. docs/reference/compatibility.md lists each cause. Add those of a later correction."""
 
 
+def check_seeds(folder, kind, count, release, *, there, here):
+    """Run a program on the release with the arguments `there`, and on this build with `here`."""
+    program = [research_programs.__file__, kind, str(count), folder, json.dumps(there)]
+    released = json.loads(subprocess.check_output([*released_python(release), *program]))
+
+    assert len(released) == count
+    for seed, expected in enumerate(released):
+        if seed not in KNOWN_DIFFERENCES.get((release, kind), ()):
+            assert research_programs.outcome(kind, seed, folder, **here) == expected, seed
+
+
+LATEST = [
+    pytest.param("0.4.0", {}, {"edition": "0.4"}, id="0.4.0-0.4"),
+    pytest.param("0.5.0", {"edition": "0.5"}, {"edition": "0.5"}, id="0.5.0-0.5"),
+    pytest.param("0.5.0", {}, {}, id="0.5.0-none"),
+]
+OTHERS = [
+    pytest.param("0.3.0", {}, {"edition": "0.3"}, id="0.3.0-0.3"),
+    pytest.param("0.5.0", {"edition": "0.4"}, {"edition": "0.4", "rules": 12}, id="0.5.0-0.4"),
+]
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(("release", "there", "here"), LATEST)
+def test_a_few_simulations_observe_what_they_did_on_the_release(tmp_path, release, there, here):
+    check_seeds(tmp_path, "simulation", 4, release, there=there, here=here)
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("kind", research_programs.PROGRAMS)
-@pytest.mark.parametrize(("release", "edition"), [("0.3.0", "0.3"), ("0.4.0", None)])
-def test_random_programs_observe_what_they_did_on_the_release(
-    tmp_path, monkeypatch, kind, release, edition
-):
-    if (release, kind) == ("0.4.0", "simulation"):
-        # Half of these meet a stuck stop or a lagging price, which the newest rules correct.
-        monkeypatch.setattr("exchange.sim.edition.default_of", lambda *_: "11")
-    program = [research_programs.__file__, kind, str(SEEDS[kind]), tmp_path]
-    released = json.loads(subprocess.check_output([*released_python(release), *program]))
+@pytest.mark.parametrize(("release", "there", "here"), LATEST + OTHERS)
+def test_random_programs_observe_what_they_did_on_the_release(tmp_path, kind, release, there, here):
+    check_seeds(tmp_path, kind, SEEDS[kind], release, there=there, here=here)
 
-    assert len(released) == SEEDS[kind]
-    for seed, expected in enumerate(released):
-        if seed not in KNOWN_DIFFERENCES.get((release, kind), ()):
-            observed = research_programs.outcome(kind, seed, tmp_path, edition=edition)
-            assert observed == expected, seed
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("kind", ["plain_simulation", "backtest"])
+def test_without_an_edition_only_what_rules_12_changed_differs_from_0_4_0(tmp_path, kind):
+    check_seeds(tmp_path, kind, SEEDS[kind], "0.4.0", there={}, here={})

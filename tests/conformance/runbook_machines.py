@@ -79,7 +79,7 @@ class Machines(Site):
         """Run the steps of the deployment page; returns their output."""
         steps = blocks("deployment.md", "### One host for the services")[0].splitlines()
         if not encrypted:
-            steps[0] = steps[0].replace("--edition 0.5", "--edition 0.4 --layout three-copies")
+            steps[0] = steps[0].replace("--edition 0.6", "--edition 0.4 --layout three-copies")
         if with_dr:
             steps[0] = steps[0].replace("a,b,c", "a,b,c,d")
             steps.insert(1, "ssh d sudo sh < prod/install/d.sh")

@@ -55,7 +55,7 @@ def test_trades_and_figures_equal_those_of_other_libraries():
     recordings = open_recordings(path, tick="0.001")
 
     def run(strategy, capital=CAPITAL):
-        return Backtest(recordings, capital=capital, edition="0.5").run(strategy)
+        return Backtest(recordings, capital=capital, edition="0.6").run(strategy)
 
     strategies = {name: Replacing(rule=name) for name in RULES} | {"bracket": Bracket()}
     for name, strategy in strategies.items():

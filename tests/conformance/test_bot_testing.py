@@ -83,7 +83,7 @@ def test_the_tutorial_catches_the_double_order(tmp_path):
 
 
 @pytest.mark.lockstep(
-    edition="0.5", markets=["ETH-USDT", "ETH-USDT-PERP"], funds={"USDT": 100, "ETH": 0}
+    edition="0.6", markets=["ETH-USDT", "ETH-USDT-PERP"], funds={"USDT": 100, "ETH": 0}
 )
 @pytest.mark.parametrize("name", ["binance", "binanceusdm"])
 async def test_ccxt_has_each_apis_own_exceptions(lockstep_venue, name):
@@ -120,7 +120,7 @@ def test_the_venue_follows_a_frozen_clock(lockstep_process, tmp_path, library):
     venue, start = lockstep_process, datetime.fromtimestamp(MARCH_4_S, UTC)
     rows = [(3000 + n, 3010 + n, 2990 + n, 3001 + n, 40) for n in range(5)]
     for setup in ({}, {"replay": bars(tmp_path, rows)}):
-        venue.set_up(edition="0.5", **setup)
+        venue.set_up(edition="0.6", **setup)
         bot, (freeze, move) = Bot(venue), frozen_at(library, start)
         with freeze as clock:
             venue.follow_clock()

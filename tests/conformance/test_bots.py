@@ -119,7 +119,7 @@ async def cluster(tmp_path):
     data.mkdir()
     (data / "services.toml").write_text(f'[web]\nlisten = "127.0.0.1:{port}"\n')
     try:
-        up = "up", "--edition", "0.5", "--detach", "--no-demo-setup", "--data", data, "--port", 0
+        up = "up", "--edition", "0.6", "--detach", "--no-demo-setup", "--data", data, "--port", 0
         endpoints = re.search(r"127\.0\.0\.1:\d+(,127\.0\.0\.1:\d+)+", await call("exchange", *up))[
             0
         ]

@@ -79,7 +79,7 @@ def open_market(venue, name):
     now = datetime.now(UTC)
     # ccxt works a cross position's collateral out from its liquidation price, so it must have one.
     funds = {"USDT": 2000} if name == "binanceusdm" else {"USDT": 10**6, "ETH": 10}
-    venue.set_up(edition="0.5", markets=MARKETS, funds=funds, start=now - timedelta(minutes=10))
+    venue.set_up(edition="0.6", markets=MARKETS, funds=funds, start=now - timedelta(minutes=10))
     for market in MARKETS:
         price = 3000 if market.startswith("ETH") else 60_000
         venue.add_candles(market, "1m", [(price, price + 2, price - 2, price, 5)] * 3000)

@@ -76,7 +76,7 @@ async def venue(tmp_path):
         chain.configure(url, poll_s=0.5)
         await chain.start()
         try:
-            options = "--edition 0.5 --auth --single --no-demo-setup --detach"
+            options = "--edition 0.6 --auth --single --no-demo-setup --detach"
             printed = await run("exchange", f"up {options} --data data --port {port}")
             env["EXCTL_ENDPOINTS"] = f"127.0.0.1:{port}"
             env["EXCTL_TOKEN_FILE"] = str(data / "auth/local.token")

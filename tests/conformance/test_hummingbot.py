@@ -27,7 +27,7 @@ RETRIED = re.compile(
 async def test_a_connector_trades_through_a_disconnect(lockstep_venue, tmp_path, mode):
     venue, log = lockstep_venue, tmp_path / "hummingbot.log"
     market = "ETH-USDT" if mode == "spot" else "ETH-USDT-PERP"
-    venue.set_up(edition="0.5", markets=[market], funds={"USDT": 10_000, "ETH": 0})
+    venue.set_up(edition="0.6", markets=[market], funds={"USDT": 10_000, "ETH": 0})
     venue.set_book(market, [(2999, 9)], [(3001, 9)])
     script = Path(__file__).with_name("hummingbot_client.py")
     command = bot_program("hummingbot", "python"), "-IB", script, mode

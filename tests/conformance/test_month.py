@@ -46,7 +46,7 @@ DEPOSITS = {
 TERMS = {"currency": "USDT", "tick_size": 0.01, "lot_size": 0.001, "reference_price": 3000}
 VENUE = {
     "format": 1,
-    "edition": "0.5",
+    "edition": "0.6",
     "instruments": [
         {"symbol": SPOT, "asset_class": "crypto", "base_asset": "ETH", "shard": "s1", **TERMS},
         {"symbol": PERP, "asset_class": "future", "shard": "s2", **TERMS},

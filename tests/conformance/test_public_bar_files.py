@@ -33,9 +33,9 @@ def test_holding_a_share_earns_what_its_adjusted_prices_say(name, column):
     entry = frame["Open"].iloc[1] * adjusted[1] / frame["Close"].iloc[1]
     (recording,) = open_recordings(path)
 
-    results = Backtest([recording], edition="0.5").run(Hold())
+    results = Backtest([recording], edition="0.6").run(Hold())
 
-    closes = [float(bar.close) for bar in bars_of(recording.for_edition("0.5"))]
+    closes = [float(bar.close) for bar in bars_of(recording.for_edition("0.6"))]
     assert closes == pytest.approx(adjusted * closes[-1] / adjusted[-1], rel=2e-5)
     gain = float(results.pnl / results.fills[0].price / 100)
     assert (gain, recording.warnings) == (pytest.approx(adjusted[-1] / entry - 1, rel=1e-4), [])

@@ -90,7 +90,7 @@ class Care:
             site.shell(unfence)
         self.upgraded_services = sys.executable, "-c", EXCHANGE
         self.start_services()
-        site.shell("exctl cluster upgrade --yes; exctl edition set 0.5 --yes")
+        site.shell("exctl cluster upgrade --yes; exctl edition set 0.6 --yes")
 
     def shown(self, port):
         command = f"openssl s_client -connect c:{port} </dev/null | openssl x509"

@@ -169,7 +169,7 @@ class Pods:
             return ",".join(f"{self.hosts[prefix + x]}:{self.ports['7001']}" for x in self.NODES)
 
         init = "exchange", "init", "--accept-host-loss"  # All pods are on loopback.
-        self.run(*init, "venue", "--edition=0.5", "--hosts", hosts(""))
+        self.run(*init, "venue", "--edition=0.6", "--hosts", hosts(""))
         self.run(*init, "s2", "--hosts", hosts("s2-"), "--shard-of", "venue")
         addresses = [f"--address={self.hosts[name]}" for name in self.GROUPS]
         self.run("exctl", "pki", "issue", "venue/pki", "operator", "services")

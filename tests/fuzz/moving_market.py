@@ -27,7 +27,7 @@ DAY = (
 
 
 class MovingMarket(MarginMarket):
-    """The margin market under edition 0.5, with a price level that jumps."""
+    """The margin market under edition 0.6, with a price level that jumps."""
 
     def __init__(self, chance, engine):
         self.level = 1_000
@@ -42,7 +42,7 @@ class MovingMarket(MarginMarket):
         return super().price() - 1_000 + self.level
 
     def opening(self):
-        edition = PutRecord(ANY_VERSION, POLICIES, "edition", b'"0.5"', *self.by())
+        edition = PutRecord(ANY_VERSION, POLICIES, "edition", b'"0.6"', *self.by())
         rules = [self.rules(number) for number in range(1, len(self.listed) + 1)]
         funds = [
             rc.AdjustCash(account, 1, 1_000 * self.size * CASH_SCALE, *self.by(), "USD", "why")

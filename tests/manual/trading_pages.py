@@ -156,7 +156,7 @@ class Reader:
             self.differences.append(f"The page shows:\n{expected}\nbut got:\n{self.printed}")
 
     def _start_venue(self, command):
-        assert "--edition 0.5" in command
+        assert "--edition 0.6" in command
         self._cleanup.callback(self.shell.run, "exchange down")
         self.run(f"{command} --port 0")
         data = self.shell.folder / "var/data"

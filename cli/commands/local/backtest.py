@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from cli.framework.params import EDITION, NUMBER, Whole
+from cli.framework.params import EDITION, NUMBER, RULES, Whole
 from cli.framework.strategies import refusing_bad_input, settings_option
 from cli.framework.times import DATE, LENGTH, PAST, ZONE
 from exchange.files.safe_text import printable
@@ -33,7 +33,12 @@ def _word(*choices: str) -> click.ParamType[str]:
 @click.argument("source", metavar="STRATEGY")
 @click.argument("data", nargs=-1, type=click.Path(exists=True, path_type=Path))
 @settings_option
-@click.option("--edition", type=EDITION, help="Selects defaults: 0.4 unless given; 0.5 is newest.")
+@click.option(
+    "--edition",
+    type=EDITION,
+    help="Selects defaults and rules; 0.6 is newest. Else the defaults of 0.4 on version 12.",
+)
+@click.option("--rules", type=RULES, help="Run this rules version instead of the edition's.")
 @click.option("--report", type=OUTPUT, help="Write an HTML report.")
 @click.option("--fills", type=OUTPUT, help="Write all fills as CSV.")
 @click.option("--save-events", type=OUTPUT, help="Keep the converted DATA as a Parquet file.")
@@ -97,7 +102,7 @@ def backtest_command(
 
     \b
     Examples:
-      exchange backtest examples/strategies/maker.py data.dbn.zst --edition 0.5 --report maker.html
+      exchange backtest examples/strategies/maker.py data.dbn.zst --edition 0.6 --report maker.html
       exchange backtest examples/strategies/maker.py --agents noise=10,value,maker --duration 1m
     """
     if not (data or (options["agents"] and options["duration"])):
@@ -187,7 +192,7 @@ def _set_up(data: list[Recording], options: dict[str, Any]) -> Backtest:
     from exchange.backtest import Backtest
     from exchange.backtest.agents import crowd
 
-    names = "feed_latency", "order_latency", "seed", "capital", "leverage", "edition"
+    names = "feed_latency", "order_latency", "seed", "capital", "leverage", "edition", "rules"
     backtest = Backtest(data, **_chosen(options, *names))
     for symbol in () if data else options["symbol"] or ["ABC"]:
         multiplier = options["multiplier"]

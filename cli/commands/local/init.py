@@ -23,7 +23,7 @@ SHARD_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,23}")
 """Short enough for the node name NAME-arbiter."""
 METRICS_OFFSET = 500
 _EDITION_HINT = (
-    "by default, --edition 0.5 would add a third data node in place of the arbiter, encryption, "
+    "by default, --edition 0.6 would add a third data node in place of the arbiter, encryption, "
     "monitoring/, venue.toml and, with --public-name, Caddy"
 )
 _GOES_WITH = {
@@ -89,7 +89,7 @@ _GOES_WITH = {
 @click.option(
     "--accept-host-loss",
     is_flag=True,
-    help="Accept a layout that stops or loses data with one host, which edition 0.5 refuses.",
+    help="Accept a layout that stops or loses data with one host, refused from edition 0.5.",
 )
 @click.option(
     "--port",
@@ -116,7 +116,7 @@ _GOES_WITH = {
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
     help="Lines such as AWS_ACCESS_KEY_ID=..., for the data nodes and the services.",
 )
-@click.option("--edition", type=EDITION, help="Defaults of the venue; 0.5 is recommended.")
+@click.option("--edition", type=EDITION, help="Defaults of the venue; 0.6 is recommended.")
 @click.option("--context", help="Name of the exctl context. Default: that of DIRECTORY.")
 @click.option(
     "--shard-of",
@@ -149,8 +149,8 @@ def init_command(
 
     \b
     Examples:
-      exchange init prod --edition 0.5 --hosts a.example.com,b.example.com,c.example.com
-      exchange init prod --edition 0.5 --hosts a,b,c --services b,c --public-name example.com
+      exchange init prod --edition 0.6 --hosts a.example.com,b.example.com,c.example.com
+      exchange init prod --edition 0.6 --hosts a,b,c --services b,c --public-name example.com
       exchange init prod --kubernetes trading --s3 s3://venue/prod --s3-credentials aws.env
       exchange init s2 --hosts d.example.com,e.example.com,f.example.com --shard-of prod
     """
@@ -160,7 +160,7 @@ def init_command(
     from cli.framework.contexts import refuse_taken
     from cli.local.host_files import MASTER_KEY, place_nodes, write_cluster
 
-    _check_options(click.get_current_context().params)
+    _check_options(given := click.get_current_context().params)
     release = HelmRelease.parse(kubernetes) if kubernetes else None
     chosen = choose_layout(layout, edition, venue)
     root = directory.resolve()
@@ -173,7 +173,7 @@ def init_command(
     venue_edition = edition_of(venue) if venue else edition
     # The chart writes its own node.toml.
     is_production = not release and _is_production(venue_edition)
-    setup = _service_options(services, public, s3, options, is_production, is_shard=bool(venue))
+    setup = _service_options(services, public, s3, given, is_production, is_shard=bool(venue))
     _check_public_names(public, nodes, aliases, setup.hosts)
     if is_production and not options["accept_host_loss"]:
         _check_host_loss(nodes, setup.hosts)
@@ -258,6 +258,7 @@ def _service_options(
         template=options["template"] or ("public" if is_production and not is_shard else ""),
         s3=s3,
         backs_up_to_s3=is_production,
+        edition=options["edition"],
     )
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 
 from cli.framework import exit_codes
+from cli.framework.params import EDITION, RULES
 from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.port import REFERENCE
 from exchange.errors import InvariantViolation, OperatorFault
@@ -37,7 +38,20 @@ def scenario() -> None:
     help="Engine to run; with `both` they must agree byte for byte.",
 )
 @click.option("--rewrite", is_flag=True, help="Replace the expectations with the actual results.")
-def run_command(files: tuple[Path, ...], engine: str, rewrite: bool) -> None:
+@click.option(
+    "--edition",
+    type=EDITION,
+    help="Selects trading defaults and rules: else that of a file's `venue` line, or version 12.",
+)
+@click.option("--rules", type=RULES, help="Run this rules version instead of the edition's.")
+def run_command(
+    files: tuple[Path, ...],
+    engine: str,
+    rewrite: bool,
+    *,
+    edition: str | None = None,
+    rules: int | None = None,
+) -> None:
     """Run scenario FILES and compare the results with their expectations.
 
     Exit status: 0 all passed; 1 a difference, shown with its line; 2 a file is unreadable,
@@ -46,7 +60,7 @@ def run_command(files: tuple[Path, ...], engine: str, rewrite: bool) -> None:
 
     \b
     Examples:
-      exchange scenario run tests/scenarios/*.txt
+      exchange scenario run --rules 13 tests/scenarios/*.txt
       exchange scenario run --rewrite my_scenario.txt
     """
     names = _engine_names(engine)
@@ -54,7 +68,7 @@ def run_command(files: tuple[Path, ...], engine: str, rewrite: bool) -> None:
     for path in files:
         try:
             text = _read(path)
-            outcome = run(parse(str(path), text), names)
+            outcome = run(parse(str(path), text), names, edition=edition, rules=rules)
             if rewrite and outcome.text != text:
                 _write(path, outcome.text)
         except OperatorFault as fault:

@@ -57,7 +57,7 @@ SOURCE = click.Path(exists=True, resolve_path=True, path_type=Path)
 @click.option(
     "--edition",
     type=EDITION,
-    help="Defaults of a venue that names no edition yet; 0.5 is recommended, and a new demo's.",
+    help="Defaults of a venue that names no edition yet; 0.6 is recommended, and a new demo's.",
 )
 @click.option(
     "--auth",
@@ -76,7 +76,7 @@ SOURCE = click.Path(exists=True, resolve_path=True, path_type=Path)
 @click.option(
     "--binance-profile/--no-binance-profile",
     default=None,
-    help="Give a paper venue Binance's rules and fees; the default for crypto under edition 0.5.",
+    help="Give a paper venue Binance's rules and fees; the default for crypto from edition 0.5.",
 )
 @click.option(
     "--exchange-info",
@@ -119,7 +119,7 @@ def up_command(
 
     \b
     Examples:
-      exchange up --edition 0.5
+      exchange up --edition 0.6
       exchange up --detach --port 0 --data /tmp/exchange
       exchange up --demo
       exchange up --auth --demo

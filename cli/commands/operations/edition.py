@@ -61,8 +61,8 @@ def set_edition(app: App, name: str, dry_run: bool, yes: bool) -> None:
 
     \b
     Examples:
-      exctl edition set 0.5 --dry-run
-      exctl edition set 0.5 --yes
+      exctl edition set 0.6 --dry-run
+      exctl edition set 0.6 --yes
     """
     from exchange.venue.document import LoadedVenueFile, Venue
 

@@ -1,5 +1,5 @@
 apiVersion: v2
 name: lockstep
 description: One Lockstep cluster and its services
-version: 0.5.0
-appVersion: 0.5.0
+version: 0.6.0
+appVersion: 0.6.0

@@ -1,4 +1,4 @@
-image: lockstep:0.5.0
+image: lockstep:0.6.0
 # Such as [{name: registry}].
 imagePullSecrets: []
 # An existing ServiceAccount for all pods, for example one with a role for S3.
@@ -8,7 +8,7 @@ storageClass: ""
 # No two nodes share a value of this label. topology.kubernetes.io/zone spreads them over zones.
 topologyKey: kubernetes.io/hostname
 # The defaults of a new venue. An existing one keeps its edition until `exctl edition set`.
-edition: "0.5"
+edition: "0.6"
 # three-copies: n1, n2 and n3 keep the log, and never acknowledge on one copy. arbiter: n1 and n2 keep it.
 # Empty keeps the layout of an existing venue; a new one gets three-copies from edition 0.5.
 layout: ""

@@ -61,6 +61,7 @@ from exchange.model.units import DAY_NS
 from exchange.model.venue.editions import (
     COLLECTING_EDITIONS,
     DIVIDING_EDITIONS,
+    EDITION_RECORD_RULES,
     LULD_PLAN_EDITIONS,
     NASDAQ_REPLACE_EDITIONS,
     ONE_BAND_EDITIONS,
@@ -71,6 +72,7 @@ from exchange.model.venue.venue_settings import EDITION, SIM_EDITION
 from exchange.model.versions.rules_version import (
     NEWEST_RULES,
     RULES_8,
+    RULES_VERSIONS,
     rules_needed,
 )
 from exchange.model.wire.records import COMMANDS, EVENTS
@@ -137,7 +139,7 @@ _CONSTANTS = {
     "kFirstOfBuy": FIRST_OF_BUY,
     "kFirstOfSell": FIRST_OF_SELL,
     "kFeeInBase": FEE_IN_BASE,
-    **{f"kRules{version}": version for version in range(RULES_8, NEWEST_RULES + 1)},
+    **{f"kRules{version}": version for version in RULES_VERSIONS},
     "kNewestRules": NEWEST_RULES,
     "kRecordsMax": RECORDS_MAX,
     "kRecordBytesMax": RECORD_BYTES_MAX,
@@ -227,7 +229,7 @@ def generate() -> str:
     fifths = ", ".join(map(str, margin.SCENARIO_FIFTHS))
     parts.append(f"inline constexpr int kScenarioFifths[] = {{{fifths}}};")
     parts.append(f"inline constexpr uint32_t kMoreFlags[] = {{{', '.join(map(str, MORE_FLAGS))}}};")
-    parts.extend((_minor_units(), _editions()))
+    parts.extend((_rules_versions(), _minor_units(), _editions()))
     parts.extend(_enum(kind) for kind in _ENUMS)
     done: dict[str, None] = {}
     for layout in _layouts():
@@ -243,8 +245,20 @@ def generate() -> str:
     return "\n".join(parts)
 
 
+def _rules_versions() -> str:
+    rows = ", ".join(f"{{{x.number}, {x.snapshot_format}}}" for x in RULES_VERSIONS.values())
+    return (
+        "struct RulesVersion {\n  uint32_t number;\n  uint16_t snapshot_format;\n};\n"
+        f"inline constexpr RulesVersion kRulesVersions[] = {{{rows}}};"
+    )
+
+
 def _editions() -> str:
-    lists = ""
+    rows = ", ".join(f'{{R"({x.decode()})", {n}}}' for x, n in EDITION_RECORD_RULES.items())
+    lists = (
+        "struct EditionRecord {\n  std::string_view value;\n  uint32_t oldest_rules;\n};\n"
+        f"inline constexpr EditionRecord kEditionRecords[] = {{{rows}}};\n"
+    )
     for name, records in _EDITION_LISTS.items():
         values = ", ".join(f'R"({value.decode()})"' for value in records)
         lists += f"inline constexpr std::string_view {name}[] = {{{values}}};\n"

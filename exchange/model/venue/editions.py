@@ -8,13 +8,28 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from exchange.model.versions.rules_version import RULES_9, RULES_10, RULES_12
+from exchange.model.versions.rules_version import (
+    RULES_9,
+    RULES_10,
+    RULES_12,
+    RULES_13,
+    parse_rules,
+    rules_of_release,
+)
 
-EDITIONS: Final = ("0.2", "0.3", "0.4", "0.5")
+EDITIONS: Final = ("0.2", "0.3", "0.4", "0.5", "0.6")
 NEWEST_EDITION: Final = EDITIONS[-1]
 LIBRARY_EDITION: Final = "0.4"
 """That of a simulation, backtest or test venue which names none."""
-OLDEST_RULES: Final = {"0.2": RULES_9, "0.3": RULES_9, "0.4": RULES_10, "0.5": RULES_12}
+LIBRARY_RULES: Final = RULES_12
+"""The rules version of a simulation, backtest, scenario or test venue which names no edition."""
+OLDEST_RULES: Final = {
+    "0.2": RULES_9,
+    "0.3": RULES_9,
+    "0.4": RULES_10,
+    "0.5": RULES_12,
+    "0.6": RULES_13,
+}
 """The rules version that a venue needs before it can name an edition.
 
 From version 11 the engine reads the edition's name, and ignores one that is newer than its rules.
@@ -264,7 +279,8 @@ DEFAULTS: Final = {
         _since("0.5"), "a paper or test venue with a crypto market has Binance's rules and fees"
     ),
     "sim_rules": EditionDefault(
-        ("9", "10", "newest", "newest"), "a simulation or backtest runs the newest rules version"
+        tuple(str(rules_of_release(f"{edition}.0")) for edition in EDITIONS),
+        "a simulation, backtest or scenario runs the rules version of the edition's release",
     ),
     "backtest_feed_latency": EditionDefault(
         _since("0.4", before="1ms", after="recorded"), "market data arrives at its recorded time"
@@ -304,10 +320,16 @@ def default_of(edition: str, key: str) -> Value:
     return DEFAULTS[key].values[EDITIONS.index(edition)]
 
 
+def _record_of(edition: str) -> bytes:
+    return f'"{edition}"'.encode()
+
+
 def _records_with(key: str) -> tuple[bytes, ...]:
-    return tuple(f'"{name}"'.encode() for name in EDITIONS if default_of(name, key))
+    return tuple(_record_of(name) for name in EDITIONS if default_of(name, key))
 
 
+EDITION_RECORD_RULES: Final = {_record_of(name): OLDEST_RULES[name] for name in EDITIONS}
+"""`OLDEST_RULES` by the value of the edition's record, for the engines."""
 PROTECTING_EDITIONS: Final = _records_with("price_protection")
 """The values of the edition's record under which the engine protects prices by default."""
 DIVIDING_EDITIONS: Final = _records_with("venue_wide_limits")
@@ -323,6 +345,11 @@ UNSPLIT_TIERS_EDITIONS: Final = _records_with("unsplit_tiers")
 def keys_of_table(table: str) -> dict[str, str]:
     """The keys of `DEFAULTS` that belong to a configuration table, by their name in it."""
     return {key.partition(".")[2]: key for key in DEFAULTS if key.startswith(f"{table}.")}
+
+
+def is_at_least(edition: str, oldest: str) -> bool:
+    """Whether an edition is `oldest` or a later one."""
+    return EDITIONS.index(edition) >= EDITIONS.index(oldest)
 
 
 def implied_edition(rules_version: int) -> str:
@@ -353,9 +380,32 @@ def library_edition(given: object) -> str:
         raise ValueError(f"edition: {error}") from None
 
 
+def library_rules(edition: object, rules: object) -> int:
+    """The rules version that the arguments `edition` and `rules` of a simulation select.
+
+    Either may be None. Raises ValueError for an unknown one, or rules too old for the edition.
+    """
+    name = library_edition(edition)
+    if rules is None:
+        return LIBRARY_RULES if edition is None else int(default_of(name, "sim_rules"))
+    try:
+        version = parse_rules(rules)
+    except ValueError as error:
+        raise ValueError(f"rules: {error}") from None
+    if version >= OLDEST_RULES[name]:
+        return version
+    which = f"edition {name}" if edition is not None else f"the default edition {name}"
+    fix = "choose later rules"
+    if version >= OLDEST_RULES[EDITIONS[0]]:
+        fix += f", or edition {edition_under(version, name)}"
+    raise ValueError(
+        f"rules: {which} needs rules version {OLDEST_RULES[name]} or later, not {version}; {fix}"
+    )
+
+
 def edition_notice(edition: str, *, is_named: bool) -> str:
-    """The line that a venue prints when it starts."""
-    if is_named and edition == NEWEST_EDITION:
+    """The line that a venue prints when it starts. Scripts read it, so 0.5 keeps its short one."""
+    if is_named and is_at_least(edition, "0.5"):
         return f"edition {edition}"
     state = f"edition {edition}:" if is_named else "no edition is set:"
     return (

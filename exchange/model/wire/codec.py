@@ -49,7 +49,7 @@ from typing import NamedTuple
 
 import google_crc32c
 
-from exchange.model.command import Command
+from exchange.model.command import Command, CommandKind
 from exchange.model.enums import is_number_of
 from exchange.model.event import Event
 from exchange.model.layout import EXTENSION_MARK, CodecError
@@ -78,6 +78,7 @@ BATCH_HEAD_SIZE = _BATCH_HEAD.size
 RECORD_HEAD_SIZE = _RECORD_HEAD.size
 _FILTERED_MARK = FILTERED_FORMAT.to_bytes(2, "little")
 _EXTENDED_SINCE = {kind: row.extended_since for kind, row in COMMANDS.items()}
+_NEWEST_COMMAND_RULES = max(*_EXTENDED_SINCE.values(), *map(rules_needed, COMMANDS))
 _INNER_AT = {kind: row.inner_at for kind, row in COMMANDS.items()}
 
 
@@ -371,3 +372,18 @@ def _split(data: bytes, at: int) -> Iterator[tuple[int, int, int, int, int]]:
             raise CodecError(f"record at offset {at}: a length of {length} does not fit")
         yield kind, version, tag, at + RECORD_HEAD_SIZE, end
         at = end
+
+
+def newer_command(body: bytes, rules_version: int) -> tuple[CommandKind, int] | None:
+    """A command in `body` that a rules version does not know, and the version that it needs.
+
+    A body that activates rules has none.
+    """
+    if rules_version >= _NEWEST_COMMAND_RULES:
+        return None
+    kinds = command_kinds(body)
+    if CommandKind.ACTIVATE_RULES in kinds:
+        return None
+    needed = {kind: rules_needed(kind) for kind in kinds} | extended_kinds(body, rules_version)
+    newer = ((CommandKind(x), version) for x, version in needed.items() if version > rules_version)
+    return next(newer, None)

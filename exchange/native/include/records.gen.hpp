@@ -30,7 +30,8 @@ inline constexpr uint32_t kRules9 = 9;
 inline constexpr uint32_t kRules10 = 10;
 inline constexpr uint32_t kRules11 = 11;
 inline constexpr uint32_t kRules12 = 12;
-inline constexpr uint32_t kNewestRules = 12;
+inline constexpr uint32_t kRules13 = 13;
+inline constexpr uint32_t kNewestRules = 13;
 inline constexpr uint32_t kRecordsMax = 1000000;
 inline constexpr uint32_t kRecordBytesMax = 268435456;
 inline constexpr uint32_t kRecordsFactor = 8;
@@ -79,7 +80,12 @@ inline constexpr uint64_t kLimitWindowNs = 300000000000ull;
 inline constexpr uint64_t kLimitStateNs = 15000000000ull;
 inline constexpr uint64_t kRunawayWindowMaxNs = 604800000000000ull;
 inline constexpr int kScenarioFifths[] = {-5, -4, -3, -2, -1, 1, 2, 3, 4, 5};
-inline constexpr uint32_t kMoreFlags[] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 65536, 196608};
+inline constexpr uint32_t kMoreFlags[] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 65536, 196608, 196608};
+struct RulesVersion {
+  uint32_t number;
+  uint16_t snapshot_format;
+};
+inline constexpr RulesVersion kRulesVersions[] = {{8, 2}, {9, 3}, {10, 4}, {11, 5}, {12, 6}, {13, 7}};
 // By the decimals of their minor unit: ISO 4217 codes, each between spaces.
 inline constexpr std::string_view kCurrenciesByDecimals[] = {
     " BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF ",
@@ -98,13 +104,18 @@ inline constexpr std::string_view kPolicies = "auth.policy", kEditionKey = "edit
 inline constexpr std::string_view kDefaultDue = "default", kDefaultEvent = "the close-out of a defaulter";
 inline constexpr uint32_t kDefaultFence = 4294967295;
 inline constexpr std::string_view kSettings = "venue.settings", kSimEditionKey = "sim_edition";
-inline constexpr std::string_view kProtectingEditions[] = {R"("0.4")", R"("0.5")"};
-inline constexpr std::string_view kDividingEditions[] = {R"("0.4")", R"("0.5")"};
-inline constexpr std::string_view kOneBandEditions[] = {R"("0.5")"};
-inline constexpr std::string_view kCollectingEditions[] = {R"("0.5")"};
-inline constexpr std::string_view kLuldPlanEditions[] = {R"("0.5")"};
-inline constexpr std::string_view kNasdaqReplaceEditions[] = {R"("0.5")"};
-inline constexpr std::string_view kUnsplitTiersEditions[] = {R"("0.5")"};
+struct EditionRecord {
+  std::string_view value;
+  uint32_t oldest_rules;
+};
+inline constexpr EditionRecord kEditionRecords[] = {{R"("0.2")", 9}, {R"("0.3")", 9}, {R"("0.4")", 10}, {R"("0.5")", 12}, {R"("0.6")", 13}};
+inline constexpr std::string_view kProtectingEditions[] = {R"("0.4")", R"("0.5")", R"("0.6")"};
+inline constexpr std::string_view kDividingEditions[] = {R"("0.4")", R"("0.5")", R"("0.6")"};
+inline constexpr std::string_view kOneBandEditions[] = {R"("0.5")", R"("0.6")"};
+inline constexpr std::string_view kCollectingEditions[] = {R"("0.5")", R"("0.6")"};
+inline constexpr std::string_view kLuldPlanEditions[] = {R"("0.5")", R"("0.6")"};
+inline constexpr std::string_view kNasdaqReplaceEditions[] = {R"("0.5")", R"("0.6")"};
+inline constexpr std::string_view kUnsplitTiersEditions[] = {R"("0.5")", R"("0.6")"};
 inline constexpr std::string_view kShardMap = "shard.map", kSubAccounts = "auth.sub_accounts", kInherited = "auth.inherited_stops";
 
 namespace Side {

@@ -75,7 +75,7 @@ def review(ctx: Context[Config]) -> Iterator[Finding]:
             "after a start from snapshots, a withdrawal can be paid twice if its custodian is "
             "manual or does not answer"
         )
-        fix = "select edition 0.5, or set funding.confirm_start = true in services.toml"
+        fix = "select edition 0.5 or later, or set funding.confirm_start = true in services.toml"
         yield Finding("rollback", problem, fix)
     for custodian in ctx.config.custodians:
         if ctx.records.version(MARKS, UNLISTED + custodian.name):

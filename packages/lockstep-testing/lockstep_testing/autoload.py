@@ -20,4 +20,4 @@ def pytest_report_header(config: pytest.Config) -> list[str]:
     """Say so if the default edition is not that of this package."""
     if not _has_main_plugin(config) or config.getini("lockstep_edition"):
         return []
-    return ["lockstep: edition 0.4, since lockstep-exchange is installed; set lockstep_edition=0.5"]
+    return ["lockstep: edition 0.4, since lockstep-exchange is installed; set lockstep_edition=0.6"]

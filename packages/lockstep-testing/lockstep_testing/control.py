@@ -16,6 +16,8 @@ from urllib.parse import urlsplit
 
 PROTOCOL = 1
 """Rises when the client needs a control that earlier venues lack. Release 0.4.0 reports none."""
+NO_EDITION = "unnamed"
+"""As a setup's edition: send none, not even this package's default."""
 ANSWER_S = 600
 _FREEZEGUN_FRAMES = 8
 
@@ -86,6 +88,12 @@ def encode(arguments: dict[str, Any]) -> str:
 
 def _text(value: object) -> str:
     return f"{value.total_seconds():f}s" if isinstance(value, timedelta) else str(value)
+
+
+def as_sent(setup: dict[str, Any]) -> dict[str, Any]:
+    """A setup as the venue's process takes it."""
+    edition = {"edition": None} if setup.get("edition") == NO_EDITION else {}
+    return with_full_paths(setup) | edition
 
 
 def with_full_paths(setup: dict[str, Any]) -> dict[str, Any]:

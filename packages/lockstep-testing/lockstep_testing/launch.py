@@ -15,7 +15,7 @@ from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 
-from .control import PROTOCOL, Control, encode, with_full_paths
+from .control import PROTOCOL, Control, as_sent, encode
 from .program import PROGRAM_VARIABLE, ProgramError, find_program, install_advice
 from .venue import Venue
 
@@ -63,7 +63,7 @@ def lockstep_venue(*, program: str | os.PathLike[str] = "", **setup: Any) -> Ite
     found = find_program(program or os.environ.get(PROGRAM_VARIABLE, ""))
     environment = {k: v for k, v in os.environ.items() if not k.startswith("PYTHON")}
     with tempfile.TemporaryDirectory(prefix="lockstep-client-") as folder, ExitStack() as stack:
-        setup = with_full_paths(setup) | {"edition": setup.get("edition") or EDITION}
+        setup = as_sent(setup | {"edition": setup.get("edition") or EDITION})
         Path(folder, "setup.json").write_text(encode(setup), encoding="utf-8")
         command = [found, "test-venue", "setup.json", "--until-input-ends", "--json-errors"]
 
@@ -80,7 +80,7 @@ def lockstep_venue(*, program: str | os.PathLike[str] = "", **setup: Any) -> Ite
 @contextmanager
 def venue_of_this_environment(**setup: Any) -> Iterator[Venue]:
     """A venue from the lockstep-exchange distribution that these files are part of."""
-    given, environment = encode(with_full_paths(setup)), dict(os.environ)
+    given, environment = encode(as_sent(setup)), dict(os.environ)
     if paths := environment.get("PYTHONPATH"):  # they may have a bot's own `exchange` or `storage`
         environment["PYTHONPATH"] = f"{Path(__file__).parents[1]}{os.pathsep}{paths}"
     command = [sys.executable, "-P", "-m", "exchange.testing.process", given]

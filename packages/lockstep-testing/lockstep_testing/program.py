@@ -9,7 +9,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 PROGRAM_VARIABLE = "LOCKSTEP_PROGRAM"
-RELEASE = "0.5.0"
+RELEASE = "0.6.0"
 _NAME = "exchange.exe" if os.name == "nt" else "exchange"
 _PACKAGE = "lockstep-exchange[web,data]"
 

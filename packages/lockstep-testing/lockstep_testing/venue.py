@@ -10,7 +10,7 @@ from decimal import Decimal
 from typing import Any, NamedTuple, TypeVar, Union
 from urllib.parse import urlsplit
 
-from .control import Control, present_ns, with_full_paths
+from .control import Control, as_sent, present_ns
 
 Number = Union[int, float, str, Decimal]
 Levels = Iterable[tuple[Number, Number]]
@@ -55,6 +55,7 @@ class Venue:
         grpc_endpoint: for `exchange.client` and `exctl`.
         keys: by trader.
         edition: whose defaults the venue has.
+        rules: the rules version that it runs.
     """
 
     def __init__(self, control_url: str, *, edition: str = "") -> None:
@@ -70,6 +71,7 @@ class Venue:
         self.grpc_endpoint: str = found["grpc"]
         self.edition: str = found.get("edition", "0.4")  # release 0.4.0 does not report it
         self._has_stream_path = "protocol" in found  # nor does it serve /stream/ws
+        self.rules: int = found.get("rules", 12 if "protocol" in found else 11)  # 0.5.0, 0.4.0
         self.keys = {name: Key(**key) for name, key in found["keys"].items()}
 
     def connect_ccxt(self, client: C, trader: str = "") -> C:
@@ -114,7 +116,7 @@ class Venue:
 
     def set_up(self, **setup: Any) -> None:
         """Reset to other `markets`, `traders`, `funds`, `replay`, `start`, `edition` and so on."""
-        self._read(self._call("set_up", **self._defaults | with_full_paths(setup)))
+        self._read(self._call("set_up", **as_sent(self._defaults | setup)))
 
     def set_book(self, symbol: str, bids: Levels = (), asks: Levels = ()) -> None:
         """Replace the other traders' orders by these prices and quantities."""

@@ -1,4 +1,4 @@
-"""What `exchange init` writes and refuses under edition 0.5, for a venue that survives a host."""
+"""What `exchange init` writes and refuses from edition 0.5, for a venue that survives a host."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from exchange import __version__
 from exchange.errors import OperatorFault
 from exchange.services.runtime.definition import choose_services
 
-THREE = "--edition 0.5 --hosts a.test,b.test,c.test"
+THREE = "--edition 0.6 --hosts a.test,b.test,c.test"
 WHOLE = f"{THREE} --services b.test,c.test --public-name exchange.test"
 PROD = Path("prod")
 
@@ -46,6 +46,17 @@ def files_by_host():
         host: {file.path.removeprefix("/var/lib/lockstep/"): file for x in own for file in x.files}
         for host, own in parts.items()
     }
+
+
+@pytest.mark.parametrize(("edition", "named"), [("0.4", "0.5"), ("0.5", "0.5"), ("0.6", "0.6")])
+@pytest.mark.parametrize("template", ["public", "crypto", "equity"])
+def test_the_venue_file_does_not_move_a_venue_to_a_newer_edition_than_before(
+    template, edition, named
+):
+    result = exchange(f"init prod {WHOLE.replace('0.6', edition)} --template {template}")
+
+    assert result.exit_code == 0, result.output
+    assert tomllib.loads((PROD / "venue.toml").read_text())["edition"] == named
 
 
 def test_every_key_and_service_is_on_two_hosts_and_no_authority_on_any():
@@ -91,8 +102,8 @@ def test_an_existing_cluster_and_a_load_balancer_replace_patroni_and_caddy():
     ("options", "message"),
     [
         (f"{THREE} --services c.test", "only c.test runs the services"),
-        ("--edition 0.5 --hosts a,a,b", "2 of the 3 voting nodes are on a"),
-        ("--edition 0.5 --hosts localhost,127.0.0.2,127.0.0.3", "on one machine"),
+        ("--edition 0.6 --hosts a,a,b", "2 of the 3 voting nodes are on a"),
+        ("--edition 0.6 --hosts localhost,127.0.0.2,127.0.0.3", "on one machine"),
         ("--hosts a,a,b --services a,b", "need PostgreSQL"),
         (f"{THREE} --services b.test,b.test --accept-host-loss", "names b.test twice"),
         (f"{THREE} --services b.test,", "'' is not an IP address"),
@@ -108,7 +119,7 @@ def test_an_existing_cluster_and_a_load_balancer_replace_patroni_and_caddy():
         (f"{WHOLE} --port 7401", "algos service would both use c.test:7401: choose another --port"),
         (f"{WHOLE} --port 5332", "the replication of n1 and PostgreSQL"),
         (f"{WHOLE} --port 143", "the gateway link of n2 and Caddy's HTTPS"),
-        ("--edition 0.5 --hosts a,a:7301,b --accept-host-loss", "n2 and the gateway link of n1"),
+        ("--edition 0.6 --hosts a,a:7301,b --accept-host-loss", "n2 and the gateway link of n1"),
         ("--hosts a,b,c --services b,c --port 8443", "the API of n2 and the web service"),
         (f"{THREE} --smtp mail.test", "--smtp goes with --services"),
     ],
@@ -139,7 +150,7 @@ def test_an_older_edition_is_warned_of_a_clash_and_of_what_it_lacks():
 
     assert result.exit_code == 0
     assert "would both use b:9200" in result.stderr
-    assert "--edition 0.5 would add" in result.stderr
+    assert "--edition 0.6 would add" in result.stderr
     assert not exchange(f"init prod {WHOLE}").stderr
 
 

@@ -66,7 +66,7 @@ def unflushed(tmp_path, monkeypatch):
     [("--hosts a,b,c,d", "--services b,c --public-name x.test"), ("--kubernetes t", "")],
 )
 def test_init_flushes_a_venue_and_its_shard(unflushed, place, more):
-    exchange(f"init deep/er/prod --edition 0.5 {place} {more} --s3 s3://b")
+    exchange(f"init deep/er/prod --edition 0.6 {place} {more} --s3 s3://b")
     assert unflushed() == []
     exchange(f"init s2 {place.replace('a,b,c,d', 'e,f,g,h')} --shard-of deep/er/prod")
     assert unflushed() == []

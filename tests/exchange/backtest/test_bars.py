@@ -15,6 +15,7 @@ import pytest
 from exchange.backtest import Backtest, Strategy, open_recordings, past_bars
 from exchange.backtest.loading import load_strategy
 from exchange.backtest.report import figures, html_report, rounded
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.backtest_rig import DAY, MAKER_FILE, QUOTES, TRADES, tardis, trades_of
 
 MONDAY = 1_709_510_400
@@ -50,7 +51,7 @@ def order(*arguments, **terms):
 
 
 def run(table, *steps, react=(), fees=None, **options):
-    backtest = Backtest(open_recordings(table), **options)
+    backtest = Backtest(open_recordings(table), **{"edition": NEWEST_EDITION} | options)
     backtest.market.set_fees(**fees or {})
     return backtest.run(Steps(steps=steps, react=react))
 
@@ -99,7 +100,7 @@ def test_a_stop_that_is_sent_on_a_fill_works_in_the_same_bar():
     assert [x.ts_ns // 10**9 for x in results.fills] == [MONDAY + 2 * DAY - 1] * 2
 
 
-@pytest.mark.parametrize("edition", ["0.3", "0.4", "0.5"])
+@pytest.mark.parametrize("edition", ["0.3", "0.4", "0.5", "0.6"])
 def test_a_resting_order_and_a_stop_get_the_open_after_a_gap(edition):
     table, wait = days(100, 100, (50, 52, 49, 51)), lambda _: None
 
@@ -117,7 +118,9 @@ def test_a_cancel_during_a_bar_is_too_late_for_it():
 
     strategy = Timed(steps=[order("sell", 1, stop_price=95)])
 
-    results = Backtest(open_recordings(days(100, (100, 100, 90, 99), 99))).run(strategy)
+    results = Backtest(
+        open_recordings(days(100, (100, 100, 90, 99), 99)), edition=NEWEST_EDITION
+    ).run(strategy)
 
     assert trades_of(results) == [(-1, 95)]
     assert "1 of the requests arrived during a bar" in results.notes[-1]
@@ -139,7 +142,7 @@ def test_huge_volumes_do_not_end_a_run():
 
 
 def test_agents_orders_fill_when_the_path_passes_them():
-    backtest = Backtest(open_recordings(days(100, (100, 101, 90, 99), 99)))
+    backtest = Backtest(open_recordings(days(100, (100, 101, 90, 99), 99)), edition=NEWEST_EDITION)
     backtest.add_agent(agent := Steps(steps=[order("buy", 3, 95)]))
 
     backtest.run(Strategy())
@@ -165,7 +168,7 @@ def test_a_sale_pays_for_a_purchase_at_the_same_open():
 
     tables = {"A": days(10, 10, 10), "B": days(50, 50, 60)}
 
-    results = run(tables, lambda s: s.submit("B", "buy", 20), rotate, capital=1000, edition="0.5")
+    results = run(tables, lambda s: s.submit("B", "buy", 20), rotate, capital=1000, edition="0.6")
 
     assert trades_of(results) == [(20, 50), (-20, 60), (120, 10)]
 
@@ -185,7 +188,7 @@ def test_a_sale_pays_for_a_purchase_at_the_same_open():
 )
 def test_the_capital_limits_positions_under_the_newest_edition(orders, rejected):
     results = run(
-        days(100, 100, 110), lambda s: [x(s) for x in orders], capital=1000, edition="0.5"
+        days(100, 100, 110), lambda s: [x(s) for x in orders], capital=1000, edition="0.6"
     )
 
     assert results.rejections == ({"INSUFFICIENT_CASH": 1} if rejected else {})
@@ -195,7 +198,7 @@ def test_the_capital_limits_positions_under_the_newest_edition(orders, rejected)
 def test_an_amendment_cannot_exceed_the_capital():
     steps = order("buy", 10, 90), lambda s: s.replace(s.orders()[0], 12)
 
-    results = run(days(100, 100, 100, 80), *steps, capital=1000, edition="0.5")
+    results = run(days(100, 100, 100, 80), *steps, capital=1000, edition="0.6")
 
     assert (trades_of(results), results.rejections) == ([(10, 80)], {"INSUFFICIENT_CASH": 1})
 
@@ -203,13 +206,13 @@ def test_an_amendment_cannot_exceed_the_capital():
 def test_a_losing_position_can_always_be_closed():
     steps = order("sell", 10), lambda _: None, order("buy", 10)
 
-    results = run(days(100, 100, 300, 300), *steps, capital=1000, edition="0.5")
+    results = run(days(100, 100, 300, 300), *steps, capital=1000, edition="0.6")
 
     assert (results.pnl, results.positions, results.sharpe) == (-2000, {"DATA": 0}, None)
 
 
 def test_an_older_edition_notes_that_the_capital_was_exceeded():
-    results = run(days(100, 100, 110), order("buy", 1000), capital=1000)
+    results = run(days(100, 100, 110), order("buy", 1000), capital=1000, edition=None)
 
     assert results.return_pct == 1000
     assert "worth up to 110,000 USD, more than the account had" in results.notes[-1]
@@ -225,7 +228,7 @@ def test_a_share_and_the_limit_also_work_on_quotes_and_trades(tmp_path, name):
     cells = {"q": (QUOTES, "50,100,98,50"), "t": (TRADES, "1,buy,100,1")}[name]
     path = tardis(tmp_path / name, cells[0], [(n, cells[1]) for n in (0, 1)])
 
-    results = Backtest(open_recordings(path), capital=1050, edition="0.5").run(AllIn())
+    results = Backtest(open_recordings(path), capital=1050, edition="0.6").run(AllIn())
 
     assert (trades_of(results), results.rejections) == ([(10, 100)], {"INSUFFICIENT_CASH": 1})
 
@@ -234,7 +237,7 @@ def test_a_wrong_share_names_the_fix():
     for step, options, message in (
         (order("buy", share=1), {}, "share needs .* a capital"),
         (order("buy", 1, share=1), {"capital": 1}, "not both"),
-        (order("buy", share=95), {"capital": 1, "edition": "0.5"}, "more than the whole equity"),
+        (order("buy", share=95), {"capital": 1, "edition": "0.6"}, "more than the whole equity"),
         (order("buy", share=0), {"capital": 1}, "half is 0.5"),
     ):
         with pytest.raises(ValueError, match=message):
@@ -248,7 +251,7 @@ def test_a_strategy_may_have_attributes_named_like_the_account():
         def on_start(self):
             self.cash, self.history = 7, []
 
-    Backtest(open_recordings(days(1, 1))).run(strategy := Own(equity=6))
+    Backtest(open_recordings(days(1, 1)), edition=NEWEST_EDITION).run(strategy := Own(equity=6))
 
     assert (strategy.cash, strategy.equity, strategy.history) == (7, 6, [])
     assert Own.parameters().keys() == {"depth", "interval", "equity"}
@@ -262,7 +265,7 @@ def test_the_history_has_the_bars_before_the_start_and_none_of_the_future(monkey
         with pytest.raises(ValueError, match="read-only"):
             s.history("DATA").close[0] = 0
 
-    backtest = Backtest(open_recordings(days(1, 2, (3, 9, 3, 3), 4)))
+    backtest = Backtest(open_recordings(days(1, 2, (3, 9, 3, 3), 4)), edition=NEWEST_EDITION)
     backtest.run(Steps(steps=[look, look]), start_ns=(MONDAY + 2 * DAY + 1) * 10**9)
 
     assert seen == [([1, 2, 3], [2, 9]), ([1, 2, 3, 4], [9, 4])]
@@ -293,11 +296,11 @@ def test_a_recorded_dividend_is_paid_once_to_who_held_before_the_open(qty):
     def recordings():
         bars = days(50, 50, 48, 48) | {"symbol": ["DATA"] * 4}
         paid = {"time": [MONDAY + 2 * DAY], "event": ["dividend"], "side": [""], "price": [2]}
-        return open_recordings(bars, paid | {"qty": [0], "symbol": ["DATA"]})
+        return open_recordings(bars, paid | {"qty": [0], "symbol": ["DATA"]}, dividends="cash")
 
     step = order("buy" if qty > 0 else "sell", 100)
-    results = Backtest(recordings()).run(strategy := Steps(steps=[step]))
-    by_hand = Backtest(recordings())
+    results = Backtest(recordings(), edition=NEWEST_EDITION).run(strategy := Steps(steps=[step]))
+    by_hand = Backtest(recordings(), edition=NEWEST_EDITION)
     by_hand.add_dividend((MONDAY + 2 * DAY) * 10**9, "DATA", 2)
 
     assert (results.pnl, strategy.equity, results.summary()["dividends"]) == (0, 0, str(2 * qty))
@@ -347,12 +350,12 @@ def test_the_example_for_bars_trades_within_its_capital():
     closes = [100 + abs(n % 60 - 30) for n in range(200)]
     strategy = load_strategy(str(Path(MAKER_FILE).with_name("crossover.py")), [])
 
-    results = Backtest(open_recordings(days(*closes)), capital=1000, edition="0.5").run(strategy)
+    results = Backtest(open_recordings(days(*closes)), capital=1000, edition="0.6").run(strategy)
 
     assert (len(results.round_trips), results.rejections) == (3, {})
 
 
-@pytest.mark.parametrize("edition", ["0.4", "0.5"])
+@pytest.mark.parametrize("edition", ["0.4", "0.5", "0.6"])
 def test_a_dividend_that_is_added_by_hand_replaces_those_of_the_file(edition):
     table = days(50, 50, 48, 48) | {"Dividends": [0, 0, 2, 0]}
     backtest = Backtest(open_recordings(table), edition=edition)
@@ -378,7 +381,7 @@ def test_a_target_a_stop_and_an_exit_all_pass_the_limit():
     guard = both(order("sell", 100, 250), order("sell", 100, stop_price=90))
     steps = order("buy", 100), guard, order("sell", 100)
 
-    results = run(days(100, 100, 100, 100), *steps, capital=10_000, edition="0.5")
+    results = run(days(100, 100, 100, 100), *steps, capital=10_000, edition="0.6")
 
     assert (trades_of(results), results.rejections) == ([(100, 100), (-100, 100)], {})
 
@@ -390,7 +393,7 @@ def test_a_low_limit_or_a_cheap_twin_does_not_pass_the_limit():
     amended = order("sell", 1, 200), lambda s: s.replace(s.orders()[0], 5000, 1)
 
     for steps in (twins,), amended:
-        results = run(days(100, 100, 100, 102), *steps, capital=10_000, edition="0.5")
+        results = run(days(100, 100, 100, 102), *steps, capital=10_000, edition="0.6")
         assert (results.fills, results.rejections) == ([], {"INSUFFICIENT_CASH": 1})
 
 
@@ -407,8 +410,8 @@ def test_a_bar_closes_before_all_else_at_its_end():
     table, end_ns = days(100, 100, (100, 120, 100, 120), 130), (MONDAY + 3 * DAY) * 10**9
     future = open_recordings(table, kind="future", expiry_ns=end_ns)
 
-    expired = Backtest(future).run(Steps(steps=[order("buy", 1)]))
-    late = Backtest(open_recordings(table)).run(Strategy(), start_ns=end_ns)
+    expired = Backtest(future, edition=NEWEST_EDITION).run(Steps(steps=[order("buy", 1)]))
+    late = Backtest(open_recordings(table), edition=NEWEST_EDITION).run(Strategy(), start_ns=end_ns)
     paid = run(days(50, 50, 48, 48) | {"Dividends": [0, 0, 2, 0]}, order("buy", 9), capital=450)
 
     assert expired.pnl == 20
@@ -467,7 +470,7 @@ def test_a_liquidation_comes_at_its_price_on_the_path():
         days(100, 100, (100, 100, 80, 99), 99), kind="perpetual", tick="0.1"
     )
 
-    results = Backtest(recordings, capital=10_000, leverage=10).run(
+    results = Backtest(recordings, capital=10_000, leverage=10, edition=NEWEST_EDITION).run(
         Steps(steps=[order("buy", 900)])
     )
 
@@ -483,7 +486,7 @@ def test_a_strategy_may_test_for_an_attribute_that_it_assigns():
             row.cash = row.inner.cash = self.cash
             self.history.append(row.cash)
 
-    Backtest(open_recordings(days(1, 1)), capital=5).run(strategy := Lazy())
+    Backtest(open_recordings(days(1, 1)), capital=5, edition=NEWEST_EDITION).run(strategy := Lazy())
 
     assert strategy.history == [5, 5]
 

@@ -8,6 +8,7 @@ import pytest
 
 from exchange.backtest import Backtest, DataError, open_recordings
 from exchange.files.html_report import plot
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.backtest_rig import (
     ADD,
     BOOK,
@@ -26,7 +27,7 @@ QUOTES, TRADES = "ask_amount,ask_price,bid_price,bid_amount", "id,side,price,amo
 
 
 def backtest_of(folder, rows, **options):
-    return Backtest(open_recordings(lobster(folder, rows)), **options)
+    return Backtest(open_recordings(lobster(folder, rows)), **{"edition": NEWEST_EDITION} | options)
 
 
 def tardis(path, columns, rows_by_second):
@@ -52,7 +53,7 @@ def test_sweeping_a_book_with_one_side_is_no_gain(tmp_path):
 
 
 def test_the_strategys_bid_does_not_move_its_mark():
-    backtest = Backtest()
+    backtest = Backtest(edition=NEWEST_EDITION)
     backtest.add_instrument("ABC")
     backtest.market.submit("bob", "ABC", "buy", 1, 9)
     backtest.market.submit("bob", "ABC", "sell", 1, 11)
@@ -78,7 +79,9 @@ def test_a_liquidation_is_a_fill_with_a_fee(tmp_path):
 
 
 def test_a_fill_of_an_inverse_contract_has_its_fee_in_the_coin(tmp_path):
-    backtest = Backtest(open_recordings(lobster(tmp_path, [*BOOK, LATER]), inverse=True))
+    backtest = Backtest(
+        open_recordings(lobster(tmp_path, [*BOOK, LATER]), inverse=True), edition=NEWEST_EDITION
+    )
     backtest.market.set_fees(taker_ppm=1000)
 
     results = backtest.run(Once(order=("sell", 10)))

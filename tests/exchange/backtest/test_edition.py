@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 
+import pyarrow as pa
 import pytest
 from click.testing import CliRunner
 
@@ -81,4 +82,40 @@ def test_every_report_states_the_edition(late_quotes, tmp_path):
     assert [run["settings"]["edition"] for run in json.loads(output(*sweep, "--json"))] == [
         "0.3"
     ] * 2
-    assert "choose 0.2, 0.3, 0.4, 0.5" in output("--edition=0.9")
+    assert "choose 0.2, 0.3, 0.4, 0.5, 0.6" in output("--edition=0.9")
+
+
+@pytest.mark.parametrize(
+    ("options", "rules"),
+    [("", 12), ("--edition=0.4", 11), ("--edition=0.6", 13), ("--edition=0.4 --rules=12", 12)],
+)
+def test_the_summary_states_the_rules_version_that_ran(late_quotes, options, rules):
+    words = [MAKER_FILE, str(late_quotes), "--json", *options.split()]
+
+    summary = json.loads(CliRunner().invoke(backtest_command, words).stdout)
+
+    assert summary["settings"]["rules"] == rules
+
+
+@pytest.mark.parametrize(
+    ("options", "reason"),
+    [
+        ("--rules=14", "choose 8, 9, 10, 11, 12, 13"),
+        ("--edition=0.6 --rules=12", "edition 0.6 needs rules version 13"),
+    ],
+)
+def test_rules_that_cannot_run_are_refused(late_quotes, options, reason):
+    result = CliRunner().invoke(backtest_command, [MAKER_FILE, str(late_quotes), *options.split()])
+
+    assert result.exit_code == 2
+    assert reason in result.output
+
+
+def test_bars_run_on_rules_without_price_protection():
+    bars = {"time": ["2024-03-04", "2024-03-05", "2024-03-06"]}
+    bars |= {name: [100, 100, 150] for name in ("open", "high", "low", "close")}
+    recordings = open_recordings(pa.table(bars))
+
+    runs = [Backtest(recordings, rules=rules).run(sends("buy", 1)) for rules in (10, 13)]
+
+    assert [run.pnl for run in runs] == [50, 50]

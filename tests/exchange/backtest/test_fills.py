@@ -13,6 +13,7 @@ from exchange.backtest import Backtest, Strategy, open_recordings
 from exchange.backtest.agents import crowd
 from exchange.backtest.loading import load_strategy
 from exchange.backtest.results import POINTS_MAX
+from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.sim import Market
 from tests.backtest_rig import (
     ADD,
@@ -111,7 +112,7 @@ def test_a_recorded_halt_collects_no_orders_under_edition_0_5(tmp_path):
     rows = [*BOOK, (0.5, HALT, 0, 0, -0.0001, SELL), (2, HALT, 0, 0, 0.0001, SELL)]
     strategy = Once(order=("buy", 10, 10.04))
 
-    results = Backtest(open_recordings(lobster(tmp_path, rows)), edition="0.5").run(strategy)
+    results = Backtest(open_recordings(lobster(tmp_path, rows)), edition="0.6").run(strategy)
 
     assert (strategy.sent.status, results.fills) == ("rejected", [])
 
@@ -119,7 +120,11 @@ def test_a_recorded_halt_collects_no_orders_under_edition_0_5(tmp_path):
 @pytest.mark.parametrize("kind", ["equity", "future"])
 def test_pnl_counts_fees_and_the_multiplier_but_no_deposit(tmp_path, kind):
     path = lobster(tmp_path, [*BOOK, (1.5, ADD, 3, 1, 10.02, BUY), LATER])
-    backtest = Backtest(open_recordings(path, multiplier=50), terms={"TEST": {"asset_class": kind}})
+    backtest = Backtest(
+        open_recordings(path, multiplier=50),
+        terms={"TEST": {"asset_class": kind}},
+        edition=NEWEST_EDITION,
+    )
     backtest.market.set_fees(taker_ppm=1000)
     backtest.market.deposit("strategy", 1_000_000)
 
@@ -132,7 +137,9 @@ def test_pnl_counts_fees_and_the_multiplier_but_no_deposit(tmp_path, kind):
 
 
 def test_an_inverse_contract_earns_coins(tmp_path):
-    backtest = Backtest(open_recordings(lobster(tmp_path, [*BOOK, LATER]), inverse=True))
+    backtest = Backtest(
+        open_recordings(lobster(tmp_path, [*BOOK, LATER]), inverse=True), edition=NEWEST_EDITION
+    )
 
     results = backtest.run(Once(order=("sell", 10)))
 
@@ -144,7 +151,7 @@ def test_an_option_is_exercised_at_expiry_and_its_shares_earn_a_dividend(tmp_pat
     call = lobster(tmp_path, [(0, ADD, 1, 5, 1.10, SELL), (8, ADD, 2, 5, 1.20, SELL)], "C9")
     terms = {"underlying": "TEST", "strike": 9, "option_type": "call", "contract_multiplier": 100}
     terms["expiry_ts_ns"] = OPEN_NS + 5 * S
-    backtest = Backtest(open_recordings(share, call), terms={"C9": terms})
+    backtest = Backtest(open_recordings(share, call), terms={"C9": terms}, edition=NEWEST_EDITION)
     backtest.add_dividend(OPEN_NS + 7 * S, "TEST", "0.25")
     strategy = Once(order=("buy", 1, "1.10"))
 
@@ -155,7 +162,7 @@ def test_an_option_is_exercised_at_expiry_and_its_shares_earn_a_dividend(tmp_pat
 
 
 def test_the_library_settles_futures_and_options():
-    market = Market()
+    market = Market(edition=NEWEST_EDITION)
     expiry = {"expiry_ts_ns": market.now_ns + S, "contract_multiplier": 10}
     market.add_instrument("ABC", reference_price=100)
     market.add_instrument("FUT", asset_class="future", **expiry)
@@ -180,7 +187,7 @@ def test_the_library_settles_futures_and_options():
 
 def test_agents_make_a_market_that_repeats_with_its_seed():
     def run(seed):
-        backtest = Backtest(seed=seed)
+        backtest = Backtest(seed=seed, edition=NEWEST_EDITION)
         backtest.add_instrument("ABC")
         for agent in (agents := crowd("Noise=4, value, momentum, maker", seed, Decimal(100))):
             backtest.add_agent(agent)

@@ -8,6 +8,7 @@ import databento_dbn as dbn
 import pytest
 
 from exchange.backtest import Backtest, DataError, open_recordings, save_events
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.backtest_rig import (
     DAY,
     QUOTES,
@@ -75,7 +76,9 @@ def test_an_id_holds_only_between_its_dates(tmp_path):
     rows = [(10, 7, 170), (11, 8, 20), (DAY + 10, 8, 171), (DAY + 11, 9, 21)]
     path = dbn_file(tmp_path / "a", {"AAA": (7, 8), "AAB": (8, 9)}, [dbn_quote(*x) for x in rows])
 
-    Backtest(open_recordings(path, symbols=["AAA"])).run(strategy := Once(interval="9d"))
+    Backtest(open_recordings(path, symbols=["AAA"]), edition=NEWEST_EDITION).run(
+        strategy := Once(interval="9d")
+    )
 
     assert [book.bids[0].price for _, book in strategy.seen] == [170, 171]
 
@@ -131,7 +134,7 @@ def test_guessed_steps_fit_the_last_row(tmp_path):
 def test_a_small_contract_has_its_value_and_its_fee(tmp_path):
     rows = [(0, "5,3001,2999,5"), (5, "5,3102,3100,5")]
     path = tardis(tmp_path / "a.csv", QUOTES, rows, "okex-swap,ETH-USDT-SWAP")
-    backtest = Backtest(open_recordings(path, multiplier=0.1))
+    backtest = Backtest(open_recordings(path, multiplier=0.1), edition=NEWEST_EDITION)
     backtest.market.set_fees(taker_ppm=1000)
 
     results = backtest.run(strategy := sends("buy", 2))

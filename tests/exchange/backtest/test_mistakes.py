@@ -10,6 +10,7 @@ from click.testing import CliRunner
 
 from cli.exchange import main
 from exchange.backtest import Backtest, Strategy, open_recordings
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.backtest_rig import T0
 
 PRICES = dict.fromkeys(("open", "high", "low", "close"), (100, 102, 104, 109))
@@ -25,7 +26,9 @@ class Hold(Strategy):
 
 
 def run(*sources, strategy=None, **options):
-    return Backtest(open_recordings(*sources, **options)).run(strategy or Hold())
+    return Backtest(open_recordings(*sources, **options), edition=NEWEST_EDITION).run(
+        strategy or Hold()
+    )
 
 
 def test_frames_are_named_by_a_dict_or_a_second_level_of_columns():
@@ -79,7 +82,7 @@ def test_a_run_without_orders_names_its_idle_callbacks(methods, note):
 
 def test_wrong_arguments_name_the_fix():
     with pytest.raises(TypeError, match="pass open_recordings"):
-        Backtest(BARS)
+        Backtest(BARS, edition=NEWEST_EDITION)
     with pytest.raises(TypeError, match=r"pass Hold\(\)"):
         run(BARS, strategy=Hold)
     with pytest.raises(ValueError, match="round it to the lot of DATA, 1,"):

@@ -9,6 +9,7 @@ import pytest
 
 from exchange.backtest import Backtest, Strategy, open_recordings
 from exchange.backtest.replay import player
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.backtest_rig import LEVELS, Once, Script, at, tardis
 
 pytestmark = pytest.mark.skipif(not player.REPLAY, reason="the native modules are not built")
@@ -65,7 +66,9 @@ class Polling(Restless):
 
 
 def outcome(recordings, seed, kind, *, defers=False):
-    backtest = Backtest(recordings, capital=500, leverage=20 * (seed % 5 == 1))
+    backtest = Backtest(
+        recordings, capital=500, leverage=20 * (seed % 5 == 1), edition=NEWEST_EDITION
+    )
     if not defers:
         backtest.market.depth("A")
     results = backtest.run(strategy := kind(seed=seed, depth=seed % 11 % 4))
@@ -106,7 +109,7 @@ def test_changes_behind_the_watched_levels_call_no_python(tmp_path):
     def calls(count):
         rows = [(n / 10_000, f"false,bid,8,{n}") for n in range(count)]
         path = tardis(tmp_path / "a", LEVELS, [(0, "true,bid,9,1"), (0, "true,ask,10,1"), *rows])
-        backtest, seen = Backtest(open_recordings(path)), []
+        backtest, seen = Backtest(open_recordings(path), edition=NEWEST_EDITION), []
         sys.setprofile(lambda _, event, __: seen.append(event))
         try:
             backtest.run(Watcher())
@@ -120,7 +123,8 @@ def test_changes_behind_the_watched_levels_call_no_python(tmp_path):
 def test_deferred_orders_are_there_when_a_user_looks_at_the_market(tmp_path):
     rows = [(n / 100, f"false,bid,8,{n}") for n in range(101)] + [(2, "false,ask,10,1")]
     backtest = Backtest(
-        open_recordings(tardis(tmp_path / "a", LEVELS, [(0, "true,bid,9,1"), *rows]))
+        open_recordings(tardis(tmp_path / "a", LEVELS, [(0, "true,bid,9,1"), *rows])),
+        edition=NEWEST_EDITION,
     )
     market, seen = backtest.market, []
 

@@ -14,6 +14,7 @@ from click.testing import CliRunner
 from cli.exchange import main
 from exchange.backtest import Backtest, open_recordings, sweep, sweep_frame
 from exchange.backtest.report import html_report
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.backtest_rig import (
     DAY,
     LEVELS,
@@ -70,7 +71,7 @@ def test_on_bars_an_order_fills_at_the_next_open_and_an_exit_on_the_path(bar, so
     table = bars((99, 100, 98, 100), (102, 103, 101, 101), bar)
     strategy = Script(steps=[bracket], interval="1m")
 
-    results = Backtest(open_recordings(table)).run(strategy)
+    results = Backtest(open_recordings(table), edition=NEWEST_EDITION).run(strategy)
 
     assert trades_of(results) == [(5, 102), (-5, sold_at)]
 
@@ -141,7 +142,11 @@ def test_the_last_announced_funding_rate_is_paid(tmp_path, leverage):
         sends("buy", 10, interval="30m"),
     )
 
-    _, results = replayed(book, ticker, strategy=strategy, capital=400, leverage=leverage)
+    # From edition 0.5, the capital would not pay for this position without leverage.
+    edition = NEWEST_EDITION if leverage else None
+    _, results = replayed(
+        book, ticker, strategy=strategy, capital=400, leverage=leverage, edition=edition
+    )
 
     assert (strategy.payments, results.funding, results.pnl) == ([-1, 3], 2, -10 + 2)
     assert results.return_pct == -2
@@ -166,7 +171,9 @@ def test_the_low_of_a_bar_liquidates():
         bars((100,) * 4, (100, 101, 80, 100), (100,) * 4), kind="perpetual"
     )
 
-    results = Backtest(recordings, capital=100, leverage=20).run(sends("buy", 10))
+    results = Backtest(recordings, capital=100, leverage=20, edition=NEWEST_EDITION).run(
+        sends("buy", 10)
+    )
 
     assert (results.pnl, results.positions) == (-100, {"DATA": 0})
 
@@ -192,7 +199,7 @@ def test_a_sweep_runs_in_other_processes_and_keeps_its_order(tmp_path):
 
     def run(side, qty):
         assert os.getpid() != parent
-        return Backtest(recordings).run(sends(side, qty))
+        return Backtest(recordings, edition=NEWEST_EDITION).run(sends(side, qty))
 
     runs = sweep(run, {"side": ["buy", "sell"], "qty": [1, Decimal(2)]}, workers=2)
 

@@ -11,6 +11,7 @@ from decimal import Decimal
 import pytest
 
 from exchange.engine.build import BUILT_ENGINES
+from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.scenario import parse, run
 
 # name: underlying, rate, legs as (quantity, type, strike, price), published margin
@@ -76,4 +77,6 @@ def test_the_margin_is_that_of_the_published_example(name):
     margin = Decimal(margin)
     if name in WITH_PREMIUM:
         margin -= sum(Decimal(price) * 100 for *_, price in legs)
-    assert run(_scenario(spot, rate, legs, margin), BUILT_ENGINES).differences == []
+    scenario = _scenario(spot, rate, legs, margin)
+
+    assert run(scenario, BUILT_ENGINES, rules=NEWEST_RULES).differences == []

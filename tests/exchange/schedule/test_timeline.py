@@ -15,7 +15,7 @@ from exchange.sim import Market
 DAY = date(2036, 11, 24)
 
 
-def scheduled(schedule, edition="0.5"):
+def scheduled(schedule, edition="0.6"):
     market = Market(edition=edition)
     market.add_instrument("EQ", phase="closed", reference_price=100)
     market.set_matching("EQ", limit_band_bp=500)

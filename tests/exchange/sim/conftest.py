@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from exchange.model.batches import event_scan
+from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.sim import Market, native
 
 
@@ -13,6 +14,6 @@ def market(request, monkeypatch):
     if request.param == "reference":
         monkeypatch.setattr(native, "CALLS", None)
         monkeypatch.setattr(event_scan, "NATIVE_SCAN", False)
-    made = Market(request.param, record=True)
+    made = Market(request.param, record=True, edition=NEWEST_EDITION)
     made.add_instrument("ABC", tick="0.01")
     return made

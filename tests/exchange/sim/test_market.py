@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from exchange.model.market.dark import DarkRules, SetDarkRules
+from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.sim import Market, native
 
 
@@ -138,7 +139,7 @@ def test_an_auction_a_halt_and_the_day_end(market):
     assert market.submit("bob", "X", "sell", 5, 10).trades == []
     assert [(t.qty, t.aggressor) for t in market.set_phase("X", "continuous").trades] == [(5, "")]
     market.set_phase("X", "halted")
-    assert "HALTED" in market.submit("bob", "X", "sell", 5, 10).reason
+    assert "HALTED" in market.submit("bob", "X", "sell", 5, 10, "ioc").reason
     market.set_phase("X", "continuous")
     assert [order.status for order in market.end_day().orders] == ["expired"]
 
@@ -170,7 +171,7 @@ def test_a_copy_is_independent_and_continues_alike(market, copy):
 
 
 def random_session(engine, seed, **instrument):
-    chance, market, seen = random.Random(seed), Market(engine), []
+    chance, market, seen = random.Random(seed), Market(engine, edition=NEWEST_EDITION), []
     market.add_instrument("ABC", **instrument)
     for step in range(600):
         member, order_id = chance.choice("ab"), chance.randint(1, step // 2 + 1)
@@ -197,7 +198,7 @@ def test_native_and_python_give_the_same_objects_and_bytes(seed, monkeypatch, in
 
 @pytest.mark.skipif(native.CALLS is None, reason="the native modules are not built")
 def test_native_calls_leak_no_objects():
-    market = Market("native")
+    market = Market("native", edition=NEWEST_EDITION)
     market.add_instrument("ABC")
     market.set_fees(taker_ppm=1)
     for _ in range(2):

@@ -8,6 +8,7 @@ import pytest
 
 from exchange.backtest import Backtest, Strategy
 from exchange.model.money.perpetual import SLICE_PAYMENTS
+from exchange.model.venue.editions import NEWEST_EDITION
 
 TIERS = [(1_000_000, 20, "0.02")]
 
@@ -71,7 +72,7 @@ def test_errors_name_the_argument(market):
 
 
 def test_a_backtest_refuses_a_perpetual():
-    backtest = Backtest()
+    backtest = Backtest(edition=NEWEST_EDITION)
     backtest.add_instrument("PERP", asset_class="future")
     backtest.market.set_perpetual("PERP", tiers=TIERS)
     with pytest.raises(ValueError, match="PERP is a perpetual"):

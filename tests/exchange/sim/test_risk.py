@@ -7,12 +7,13 @@ from decimal import Decimal
 import pytest
 
 from exchange.model.market.instrument import OptionTerms
+from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.sim import Market
 
 
 @pytest.fixture(params=["reference", "auto"])
 def market(request):
-    market = Market(request.param)
+    market = Market(request.param, edition=NEWEST_EDITION)
     market.add_instrument("ABC", reference_price=100)
     return market
 

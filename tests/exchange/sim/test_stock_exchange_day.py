@@ -16,6 +16,7 @@ from exchange.model.market.trading_rules import (
     SessionStep,
     default_rules,
 )
+from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.sim import Market
 
 DAYS = (5, 6)
@@ -42,8 +43,8 @@ def ns(time, day):
 
 
 class Day:
-    def __init__(self, engine, close=100, band_bp=500, edition="0.5"):
-        market = self.market = Market(engine, edition=edition)
+    def __init__(self, engine, close=100, band_bp=500, edition="0.6"):
+        market = self.market = Market(engine, edition=edition, rules=NEWEST_RULES)
         market.add_instrument("EQ", phase="closed", reference_price=close)
         market.add_instrument("IDX", phase="closed", reference_price=100)
         market.set_matching("EQ", limit_band_bp=band_bp)
@@ -157,7 +158,7 @@ def test_the_breaker_watches_only_the_regular_session(engine):
     assert day.at("10:00", DAYS[1]).index(92.5) == "halted"
 
 
-@pytest.mark.parametrize(("edition", "is_taken"), [("0.5", True), ("0.4", False)])
+@pytest.mark.parametrize(("edition", "is_taken"), [("0.6", True), ("0.5", True), ("0.4", False)])
 def test_a_halt_collects_orders(engine, edition, is_taken):
     day = Day(engine, edition=edition).at("15:00")
     day.market.set_phase("EQ", "halted")

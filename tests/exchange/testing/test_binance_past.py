@@ -16,7 +16,7 @@ from tests.binance_bot import MARCH_4_S, Bot
 from tests.waiting import until
 
 PERP, START_MS, MINUTE_MS = "ETH-USDT-PERP", MARCH_4_S * 1000, 60_000
-pytestmark = pytest.mark.lockstep(edition="0.5", markets=["ETH-USDT", PERP], start="2024-03-04")
+pytestmark = pytest.mark.lockstep(edition="0.6", markets=["ETH-USDT", PERP], start="2024-03-04")
 
 
 def test_a_perpetual_is_on_board_from_its_first_trade(lockstep_venue):

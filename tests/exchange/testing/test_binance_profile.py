@@ -102,7 +102,7 @@ def failure(kind):
 
 @pytest.fixture(scope="module")
 def shared():
-    with lockstep_venue(edition="0.5", **USUAL) as venue:
+    with lockstep_venue(edition="0.6", **USUAL) as venue:
         yield venue
 
 

@@ -18,7 +18,7 @@ BARS = [(3000, 3010, 2990, 3005, 40), (3005, 3020, 2900, 2950, 41), (2800, 2810,
 
 
 def bot_at(venue, **setup):
-    venue.set_up(edition="0.5", **setup)
+    venue.set_up(edition="0.6", **setup)
     return Bot(venue)
 
 
@@ -157,7 +157,7 @@ def test_a_perpetual_is_played_bar_by_bar_only_while_it_is_held(lockstep_process
     (terms := tmp_path / "terms.toml").write_text('[instruments.ETHUSDT]\nkind = "perpetual"\n')
     rows = [(3000, 3001, 2500 if n in {3, 50} else 2999, 3000, 9) for n in range(54)]
     venue, setup = lockstep_process, {"funds": {"USDT": 1000}, "markets": ["ETH/USDT:USDT"]}
-    venue.set_up(edition="0.5", replay=[bars(tmp_path, rows), terms], **setup)
+    venue.set_up(edition="0.6", replay=[bars(tmp_path, rows), terms], **setup)
     bot = Bot(venue, "/fapi/v1/")
 
     venue.advance("48h")
@@ -202,7 +202,7 @@ def test_a_perpetual_on_bars_is_liquidated_at_the_low(lockstep_process, tmp_path
     (terms := tmp_path / "terms.toml").write_text('[instruments.ETHUSDT]\nkind = "perpetual"\n')
     rows = [*[(3000, 3001, 2999, 3000, 9)] * 9, (3000, 3001, 2500, 3000, 9)]
     venue = lockstep_process
-    venue.set_up(edition="0.5", replay=[bars(tmp_path, rows), terms], funds={"USDT": 1000})
+    venue.set_up(edition="0.6", replay=[bars(tmp_path, rows), terms], funds={"USDT": 1000})
     bot = Bot(venue, "/fapi/v1/")
     bot.order(quantity=3)
     assert bot.fills("userTrades") == [(3000, 3)]

@@ -25,6 +25,7 @@ from urllib.request import urlopen
 
 def test_passes(lockstep_venue):
     assert (exchange.MINE, lockstep_venue.edition) == (1, "{edition}")
+    assert lockstep_venue.rules == 12
 
 def test_fails(lockstep_venue):
     lockstep_venue.fail_next(path="time")
@@ -123,11 +124,11 @@ def test_a_missing_or_mismatched_program_gives_the_command(tmp_path, text, messa
 
 
 def test_the_command_names_the_source_of_this_package(tmp_path, monkeypatch):
-    (wheel := tmp_path / "lockstep_exchange-0.5.0-cp311-cp311-linux_x86_64.whl").touch()
+    (wheel := tmp_path / "lockstep_exchange-0.6.0-cp311-cp311-linux_x86_64.whl").touch()
     monkeypatch.setattr(metadata, "distribution", lambda _: metadata.PathDistribution(tmp_path))
     origins = {
         "git+file:///r@abc": {"url": "file:///r", "vcs_info": {"vcs": "git", "commit_id": "abc"}},
-        wheel.as_uri(): {"url": (tmp_path / "lockstep_testing-0.5.0-py3-none-any.whl").as_uri()},
+        wheel.as_uri(): {"url": (tmp_path / "lockstep_testing-0.6.0-py3-none-any.whl").as_uri()},
         ROOT.as_uri(): {"url": SMALL.as_uri(), "dir_info": {}},
     }
     for source, origin in origins.items():

@@ -33,7 +33,7 @@ def row(base, quote, **more):
 
 
 def listed(**setup):
-    found = Setup(**{"edition": "0.5"} | setup).listings([])
+    found = Setup(**{"edition": "0.6"} | setup).listings([])
     return [(one.symbol, one.base_asset, one.currency, one.kind) for one in found]
 
 

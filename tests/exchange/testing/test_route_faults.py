@@ -10,7 +10,7 @@ from tests.binance_bot import Bot, fix_session, signed
 from tests.waiting import TIMEOUT_S
 
 slow = pytest.mark.slow
-pytestmark = pytest.mark.lockstep(edition="0.5")
+pytestmark = pytest.mark.lockstep(edition="0.6")
 
 
 @pytest.fixture

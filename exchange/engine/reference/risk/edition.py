@@ -4,19 +4,23 @@ from __future__ import annotations
 
 from exchange.engine.reference.state import State
 from exchange.model.store.namespaces import POLICIES, SETTINGS
+from exchange.model.venue.editions import EDITION_RECORD_RULES
 from exchange.model.venue.venue_settings import EDITION, SIM_EDITION
 from exchange.model.versions.rules_version import RULES_11, RULES_12
 
 
+def _is_among(state: State, record: bytes, values: tuple[bytes, ...]) -> bool:
+    """An edition that is newer than the rules is ignored, as the release of those rules did."""
+    return record in values and EDITION_RECORD_RULES[record] <= state.rules_version
+
+
 def has_edition(state: State, values: tuple[bytes, ...]) -> bool:
-    """Whether the venue's edition is one of `values`. Rules version 11 knows only edition 0.4."""
+    """Whether the venue's edition is one of `values`. It is false before rules version 11."""
     key = (POLICIES, EDITION)
     record = state.records.get(key)
     if record is None or state.rules_version < RULES_11:
         return False
-    if state.rules_version < RULES_12 and record.value != b'"0.4"':
-        return False
-    return record.value in values
+    return _is_among(state, record.value, values)
 
 
 def has_trading_edition(state: State, values: tuple[bytes, ...]) -> bool:
@@ -27,4 +31,6 @@ def has_trading_edition(state: State, values: tuple[bytes, ...]) -> bool:
     venue_key = (POLICIES, EDITION)
     simulation_key = (SETTINGS, SIM_EDITION)
     record = state.records.get(venue_key) or state.records.get(simulation_key)
-    return record is not None and state.rules_version >= RULES_12 and record.value in values
+    if record is None or state.rules_version < RULES_12:
+        return False
+    return _is_among(state, record.value, values)

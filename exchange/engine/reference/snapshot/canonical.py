@@ -6,7 +6,7 @@ fixed width, nothing depends on the order of a dict. Little-endian.
 | part     | bytes | meaning                                                              |
 |----------|-------|----------------------------------------------------------------------|
 | magic    | 4     | b"LSNP"                                                              |
-| format   | 2     | `SNAPSHOT_FORMATS`, by the rules version                             |
+| format   | 2     | that of the rules version, in `RULES_VERSIONS`                       |
 | sections | ...   | those of `SECTIONS`, in that order                                   |
 | section  | 8 + n | u64 count of its records, then each as u16 length + bytes            |
 
@@ -26,10 +26,10 @@ from exchange.engine.reference.snapshot.sections import index_open_orders, secti
 from exchange.engine.reference.state import State
 from exchange.errors import InvariantViolation
 from exchange.model.layout import CodecError
-from exchange.model.versions.rules_version import RULES_8, RULES_9, RULES_10, RULES_11, RULES_12
+from exchange.model.versions.rules_version import RULES_VERSIONS
 
 MAGIC = b"LSNP"
-SNAPSHOT_FORMATS = {RULES_8: 2, RULES_9: 3, RULES_10: 4, RULES_11: 5, RULES_12: 6}
+SNAPSHOT_FORMATS = {row.number: row.snapshot_format for row in RULES_VERSIONS.values()}
 HEAD_SIZE = len(MAGIC) + 2
 
 _COUNT = struct.Struct("<Q")

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from exchange.feeds.refdata.records import read_record
 from exchange.model.market.instrument import Instrument
 from exchange.model.store.record_store import StoredRecord
-from exchange.model.venue.editions import EDITIONS, NEWEST_EDITION, default_of
+from exchange.model.venue.editions import EDITIONS, default_of
 from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.rules import Adjustment
 
@@ -53,7 +53,7 @@ def is_stated_after(patch: str, *, was_stated: bool) -> bool:
 
 
 def _default(books: ClearingBooks) -> Adjustment:
-    edition = NEWEST_EDITION if books.head.has_occ_edition else EDITIONS[0]
+    edition = "0.5" if books.head.has_occ_edition else "0.4"
     return cast("Adjustment", default_of(edition, _RULE))
 
 

@@ -148,9 +148,9 @@ def test_a_shard_shares_the_keys_of_its_venue_or_nothing_is_written():
 @pytest.mark.parametrize(
     ("options", "third", "copies", "mode"),
     [
-        ("--edition 0.5", "n3", 3, "pause"),
+        ("--edition 0.6", "n3", 3, "pause"),
         ("--edition 0.4 --layout three-copies", "n3", 3, "pause"),
-        ("--edition 0.5 --layout arbiter", "arbiter", 2, "continue"),
+        ("--edition 0.6 --layout arbiter", "arbiter", 2, "continue"),
         ("--edition 0.4", "arbiter", 2, "continue"),
         ("", "arbiter", 2, "continue"),
     ],

@@ -26,7 +26,7 @@ async def test_they_cover_every_member(tmp_path, name):
 def test_a_maker_that_crosses_the_spread_1481_times_a_second_is_stopped_within_7_s():
     rows = tomllib.loads((TEMPLATES / "equity.toml").read_text())["runaway_limits"]
     (limits,) = (row for row in rows if row["member"] == "maker")
-    market = Market(edition="0.5")
+    market = Market(edition="0.6")
     market.add_instrument("S", reference_price=20)
     market.submit("other", "S", "buy", 10**6, "19.93")
     market.submit("other", "S", "sell", 10**6, "20.08")

@@ -17,6 +17,6 @@ def test_a_value_out_of_range_is_refused_with_its_bound(exctl):
 
 def test_a_new_market_runs_the_newest_rules(exctl):
     version = exctl.json("version")
-    assert (version["rules_version"], version["newest_rules_version"]) == (12, 12)
-    assert "12/12" in exctl("status", "--wide").stdout
+    assert (version["rules_version"], version["newest_rules_version"]) == (13, 13)
+    assert "13/13" in exctl("status", "--wide").stdout
     assert "active already" in exctl("cluster", "upgrade").stdout

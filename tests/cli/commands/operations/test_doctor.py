@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import json
 
+import pytest
+
 from exchange.config.node_config import OuchConfig
 from exchange.model.store.namespaces import BACKUPS, CONSUMERS
+from exchange.node.market.active_rules import ActiveRules
 from tests.exchange.services.audit.rig import exctl
 from tests.service_rig import venue
 from tests.shard_rig import sharded
@@ -29,9 +32,9 @@ async def test_each_fix_removes_its_finding(tmp_path):
         }
         assert found["price-protection"].endswith("ABC, BTC-USD, XYZ")
         assert "bob/bob" in found["account-limits"]
-        assert "fix: exctl edition set 0.5" in await exctl(v, "doctor", code=5)
+        assert "fix: exctl edition set 0.6" in await exctl(v, "doctor", code=5)
         for line in (
-            "edition set 0.5 --yes",
+            "edition set 0.6 --yes",
             "band set ABC --dynamic-bp 500",
             "instrument update XYZ --static-band-bp 1000",
             "matching set BTC-USD --limit-band-bp 500",
@@ -40,6 +43,20 @@ async def test_each_fix_removes_its_finding(tmp_path):
         ):
             await exctl(v, *line.split())
         assert (await serious(v)).keys() == stay
+
+
+@pytest.mark.parametrize(
+    ("rules", "edition", "is_serious"), [(11, "0.4", True), (12, "0.5", False)]
+)
+async def test_a_venue_of_release_0_5_gets_no_new_serious_finding(
+    tmp_path, monkeypatch, rules, edition, is_serious
+):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: rules)
+    async with venue(tmp_path, edition=edition) as v:
+        findings = json.loads(await exctl(v, "-o", "json", "doctor", code=5))["findings"]
+
+    versions = [(x["check"], x["serious"]) for x in findings if x["check"] in {"rules", "edition"}]
+    assert versions == [("rules", is_serious)]
 
 
 async def test_safeguards_that_are_turned_off_are_found_in_every_file(tmp_path):

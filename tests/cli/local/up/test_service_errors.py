@@ -25,7 +25,7 @@ def up(tmp_path):
 
 @pytest.mark.slow
 def test_a_typo_is_reported_until_it_is_corrected(up):
-    first = up(TYPO, "--edition=0.5", "--auth")
+    first = up(TYPO, "--edition=0.6", "--auth")
     assert first.returncode == 5
     assert NOT_RUNNING in first.stderr
     assert "pyhton" in first.stderr
@@ -52,7 +52,7 @@ def test_before_edition_0_5_the_exit_code_stays_0(up):
 @pytest.mark.slow
 def test_an_error_of_one_service_is_reported_only_at_the_start(up):
     settings = 'split = false\n[web]\nlisten = "127.0.0.1;0"\n'
-    first = up(settings, "--edition=0.5")
+    first = up(settings, "--edition=0.6")
     assert first.returncode == 5
     assert "exchange: misconfigured service web" in first.stderr
 

@@ -13,6 +13,7 @@ from exchange.backtest.readers import dbn as dbn_reader
 from exchange.backtest.readers import table_sources
 from exchange.backtest.readers.source import Selection
 from exchange.backtest.readers.table import Table
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.backtest_rig import (
     LEVELS,
     QUOTES,
@@ -41,7 +42,9 @@ def pieces(request, monkeypatch):
 
 
 def tape(*sources, **options):
-    Backtest(open_recordings(*sources, **options)).run(strategy := Once(interval="9d"))
+    Backtest(open_recordings(*sources, **options), edition=NEWEST_EDITION).run(
+        strategy := Once(interval="9d")
+    )
     return [((x.ts_ns - at(0)) / 1e9, float(x.qty), x.aggressor) for x in strategy.tape]
 
 
@@ -209,9 +212,11 @@ def test_a_run_may_end_before_a_late_fault(tmp_path):
     (path := tmp_path / "A_message.csv").write_text(rows + "34209,1")
     recordings = open_recordings(path)
 
-    assert Backtest(recordings).run(Strategy(), duration="1s").messages == 1001
+    assert (
+        Backtest(recordings, edition=NEWEST_EDITION).run(Strategy(), duration="1s").messages == 1001
+    )
     with pytest.raises(DataError, match="line 6001"):
-        Backtest(recordings).run(Strategy())
+        Backtest(recordings, edition=NEWEST_EDITION).run(Strategy())
 
 
 def test_event_tables_merge_as_their_sources_do(tmp_path):
@@ -242,6 +247,6 @@ def test_a_recording_can_be_made_from_readers(tmp_path):
 def test_data_without_arrival_times_takes_a_millisecond():
     quote = {"time": [T0], "bid": [9], "bid_size": [1], "ask": [11], "ask_size": [1]}
 
-    Backtest(open_recordings(quote)).run(strategy := Once())
+    Backtest(open_recordings(quote), edition=NEWEST_EDITION).run(strategy := Once())
 
     assert strategy.seen[0][0] == at(0.001)

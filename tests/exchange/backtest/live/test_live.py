@@ -19,6 +19,7 @@ from exchange.client import Terms
 from exchange.client.messages import AccountLimits
 from exchange.model.enums import Phase
 from exchange.model.reject import RejectReason
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.backtest_rig import (
     ADD,
     BOOK,
@@ -147,7 +148,10 @@ async def test_a_paper_venue_halts_with_its_recording_and_its_history_replays(tm
         assert (await rig.operator().get_instrument("TEST")).phase == Phase.HALTED
         await rig.caught_up()
 
-    backtest, strategy = Backtest(open_recordings(store, symbols=["TEST"])), Once(interval="9d")
+    backtest, strategy = (
+        Backtest(open_recordings(store, symbols=["TEST"]), edition=NEWEST_EDITION),
+        Once(interval="9d"),
+    )
     backtest.run(strategy)
 
     assert levels(backtest.market.depth("TEST")) == levels(replayed(path)[0].depth("TEST"))

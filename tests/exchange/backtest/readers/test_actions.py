@@ -10,6 +10,7 @@ import pytest
 
 from exchange.backtest import Backtest, DataError, Strategy, event_table, open_recordings
 from exchange.backtest import messages as m
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.backtest_rig import bars_of
 
 RAW, ADJUSTED = [400, 404, 102, 103], [100, 101, 102, 103]
@@ -73,7 +74,7 @@ def test_a_split_is_applied_once_wherever_it_is_listed(sources):
     assert (
         "DATA: earlier bars are adjusted for the split 4:1 on 2024-03-06" in recording.assumptions
     )
-    assert Backtest([recording]).run(Hold()).pnl == 200
+    assert Backtest([recording], edition=NEWEST_EDITION).run(Hold()).pnl == 200
 
 
 def test_prices_that_contain_their_split_stay():
@@ -138,7 +139,7 @@ def test_a_dividend_is_paid_once_on_its_local_date(zone):
         [paid] = [x for x in recording if x[1] == m.DIVIDEND]
         assert paid[0] == own.index[2].value
         assert paid[4] / 1e9 == pytest.approx(2, abs=1e-3)
-        assert closes(recording.for_edition("0.5")) == pytest.approx([48] * 4, abs=1e-3)
+        assert closes(recording.for_edition("0.6")) == pytest.approx([48] * 4, abs=1e-3)
 
 
 @pytest.mark.parametrize(
@@ -197,7 +198,7 @@ def test_rounding_in_an_adjusted_close_is_no_dividend():
 
     before = (prices / shares)[[99, 199, 299]]
     assert dividends(recording) == pytest.approx(before / 100, rel=0.01)
-    assert closes(recording.for_edition("0.5")) == pytest.approx(walk, rel=3e-4)
+    assert closes(recording.for_edition("0.6")) == pytest.approx(walk, rel=3e-4)
     assert recording.warnings == []
 
 
@@ -220,7 +221,7 @@ def test_orders_in_cents_fit_the_tick_of_adjusted_prices():
 
     for ratio, before in ((3, 301), (1 / 5000, 0.02), (5000, 500_001)):
         data = days([before, 100, 97, 96], {"split": [0, ratio, 0, 0], "div": [0, 0, 0.37, 0]})
-        results = Backtest(open_recordings(data), edition="0.5").run(Bid())
+        results = Backtest(open_recordings(data), edition="0.6").run(Bid())
         assert (results.rejections, results.fills[0].price) == ({}, 97)
     assert "stated tick 1" in opened(days([301, 100], {"split": [0, 3]}), tick=1).warnings[0]
     with pytest.raises(DataError, match="out of the range"):

@@ -47,7 +47,7 @@ def test_the_volume_at_the_open_and_close_shows_end_stamps(read, first, last, sh
 def test_dividends_that_are_adjusted_for_splits_follow_the_adjusted_close(read):
     rows = days("100,100,100,100,48,0,1", "96,96,96,96,48,2,1", "48,48,48,48,48,0,2")
     found = read(rows, "date,open,high,low,close,adj_close,dividend,split")
-    assert [x.close for x in bars_of(found.for_edition("0.5"))] == [48, 48, 48]
+    assert [x.close for x in bars_of(found.for_edition("0.6"))] == [48, 48, 48]
     assert not found.warnings
     assert "edition 0.5 reinvests" in found.assumptions[-1]
 
@@ -244,7 +244,7 @@ def test_monthly_bars_are_calendar_months(read):
 )
 def test_edition_05_guesses_symbols_and_lots(read, name, symbol, lot):
     found = read(days(*[BAR] * 7), name=name)
-    contract = found.for_edition("0.5").contract
+    contract = found.for_edition("0.6").contract
     assert (contract.symbol, contract.lot) == (symbol, Decimal(lot))
     assert found.for_edition("0.4").contract == found.contract
 

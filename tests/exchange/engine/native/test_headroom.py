@@ -12,6 +12,7 @@ import pytest
 
 from exchange.engine.build import BUILT_ENGINES
 from exchange.model.money.risk_event import MarginCall
+from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.sim import Market
 from tests.effort import often
 
@@ -35,7 +36,10 @@ INSTRUMENTS = {
 
 class Twins:
     def __init__(self, symbols):
-        self.markets = Market("native"), Market("reference")
+        self.markets = (
+            Market("native", edition=NEWEST_EDITION),
+            Market("reference", edition=NEWEST_EDITION),
+        )
         for symbol in symbols:
             self.call("add_instrument", symbol, **INSTRUMENTS[symbol])
         for member, limits in LIMITS.items():

@@ -289,7 +289,7 @@ async def test_closing_the_feed_ends_every_reader_after_what_waits() -> None:
     assert await read(told) is None
 
 
-@pytest.mark.parametrize(("edition", "halt_ns"), [(b'"0.4"', 50), (b'"0.5"', 10)])
+@pytest.mark.parametrize(("edition", "halt_ns"), [(b'"0.4"', 50), (b'"0.5"', 10), (b'"0.6"', 10)])
 async def test_the_reopening_time_is_the_same_after_a_restart(edition: bytes, halt_ns: int) -> None:
     """R7.3: the call of instrument 1 fits into the halt, and that of instrument 2 does not."""
     market, live, node = MarketRun(), PublicMarket(MarketImage()), StatusFeed()

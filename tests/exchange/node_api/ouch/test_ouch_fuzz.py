@@ -8,6 +8,7 @@ from collections import Counter
 import pytest
 
 from exchange.feeds.refdata.directory import Directory
+from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.model.wire.codec import decode_command, decode_command_record
 from exchange.node_api.ouch.reports import OuchReportEncoder
 from exchange.node_api.ouch.requests import OuchRequestDecoder
@@ -39,7 +40,12 @@ def without_customer_type(order):
 @pytest.mark.parametrize("count", [3000, pytest.param(100_000, marks=pytest.mark.long)])
 @pytest.mark.timeout(900)
 def test_native_and_python_agree(count):
-    chance, market, directory, seen = random.Random(count), Market(), Directory(), Counter()
+    chance, market, directory, seen = (
+        random.Random(count),
+        Market(edition=NEWEST_EDITION),
+        Directory(),
+        Counter(),
+    )
     market.add_instrument("ABC", tick="0.01")
     for name in "ab":
         market.deposit(name, 1)

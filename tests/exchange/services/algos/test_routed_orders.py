@@ -253,7 +253,7 @@ async def test_away_fills_are_trades_in_statements_and_reports(tmp_path):
 
 
 def simulated(offered, **given):
-    market = Market(record=True)
+    market = Market(record=True, edition=NEWEST_EDITION)
     abc = market.add_instrument("ABC")
     market.submit("mm", "ABC", "buy", 1, "99")
     market.submit("mm", "ABC", "sell", offered, "101")

@@ -294,7 +294,7 @@ async def test_the_edition_chooses_the_method_unless_one_is_stated(tmp_path):
             return await terms(desk)
 
         assert await split(10) == "200 ABC at 48"
-        await run(desk.venue, "edition set 0.5 --yes")
+        await run(desk.venue, "edition set 0.6 --yes")
         assert await split(11) == "200 ABC at 24"
         await desk.configure(option_adjustment="ratio")
         assert await split(12) == "400 ABC at 12"
@@ -341,7 +341,7 @@ async def test_a_method_stated_under_rules_11_outlasts_the_edition(desk, stated,
     if store != "new":
         forget_what_was_stated(desk)
     await desk.admin.upgrade_rules()
-    await desk.admin.set_edition("0.5")
+    await desk.admin.set_edition("0.6")
     with mock.patch.object(Shard, "events", pruned):
         await restart(desk)
     assert await in_force() == method
@@ -354,7 +354,7 @@ async def test_a_method_stated_under_rules_11_outlasts_the_edition(desk, stated,
 async def test_a_venue_file_keeps_its_method_when_it_changes_the_edition(tmp_path):
     async with open_desk(tmp_path, edition="0.4") as desk:
         (file := tmp_path / "v.toml").write_text(
-            'edition = "0.5"\n[clearing]\noption_adjustment = "ratio"\n'
+            'edition = "0.6"\n[clearing]\noption_adjustment = "ratio"\n'
         )
         await run(desk.venue, f"apply -f {file} --yes")
         await desk.option("C", "96")

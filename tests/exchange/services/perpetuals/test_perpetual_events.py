@@ -13,6 +13,7 @@ from exchange.model.money.perpetual import MarginTier, MoveMargin, PerpetualTerm
 from exchange.model.store.namespaces import SUB_ACCOUNTS
 from exchange.model.store.record_store import PutRecord
 from exchange.model.units import CASH_SCALE, NS_PER_S
+from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.protocols.moldudp64 import split_messages
 from exchange.services.audit.records import event_records
 from exchange.services.history.sql import ViewFilter, database
@@ -32,7 +33,7 @@ PERP = "BTC-PERP"
 @pytest.fixture
 def market():
     """Ann is long 100 at 100 with 10x leverage, against bob. Funding is due every minute."""
-    market = Market(record=True)
+    market = Market(record=True, rules=NEWEST_RULES)
     market.add_instrument(PERP, tick="0.01", asset_class="future")
     market.deposit("fund", 10_000)
     tiers = (MarginTier(10**6 * CASH_SCALE, 10, 5_000_000),)

@@ -12,6 +12,7 @@ from exchange.model.command import UpdateAccount
 from exchange.model.enums import OptionType
 from exchange.model.market.instrument import OptionTerms
 from exchange.model.orders.identity import MAKE_INDEPENDENT
+from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.services.surveillance.monitoring.monitor import Monitor
 from exchange.services.surveillance.thresholds import Thresholds
 from exchange.sim import Market
@@ -21,7 +22,7 @@ class Session:
     """A share ABC with two makers and small takers. `way` is 1 to buy and -1 to sell."""
 
     def __init__(self, seed):
-        self.market, self.rng = Market(record=True), random.Random(seed)
+        self.market, self.rng = Market(record=True, rules=NEWEST_RULES), random.Random(seed)
         self.unit, self.mid = self.rng.choice((50, 200, 800)), 10_000
         self.way = self.rng.choice((1, -1))
         self.market.add_instrument("ABC", reference_price="100")

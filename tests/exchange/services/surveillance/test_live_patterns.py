@@ -56,7 +56,7 @@ async def test_a_new_edition_applies_to_later_events_and_keeps_earlier_cases(tmp
         (old,) = await alerts(v)
         await exctl(v, "surveillance", "close", old.id, "--reason", "a hedge")
         assert not notices(v)
-        await v.admin.set_edition("0.5")
+        await v.admin.set_edition("0.6")
         (notice,) = await eventually(lambda: notices(v))
         assert "bait_size, because spoofing is off" in notice
         for pattern in ("spoofing", "front_running"):

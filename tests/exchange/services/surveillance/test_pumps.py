@@ -27,7 +27,7 @@ def trade(market, buyer, seller, qty, price, *, taker="buy"):
         market.submit(*order)
 
 
-def calm(edition="0.5"):
+def calm(edition="0.6"):
     """Two days in which `early` and `holder` buy, and `dealer` trades both ways."""
     market = Market(record=True, edition=edition)
     market.add_instrument("ABC", tick=1)

@@ -116,5 +116,5 @@ async def test_a_change_of_edition_starts_daily_scoring_without_a_restart(tmp_pa
             return (await v.admin.call(pb.ListRankedCasesRequest())).scored_day
 
         assert not await scored_day()
-        await select_edition(v.admin, "0.5")
+        await select_edition(v.admin, "0.6")
         await eventually(scored_day)

@@ -5,12 +5,18 @@
 
 namespace lockstep {
 
-// Whether the venue's edition is one of `values`. Rules version 11 knows only edition 0.4.
+// Whether an edition's record is one of `values`. The engine ignores an edition that is newer than its rules, as the
+// release of those rules did.
+inline bool is_edition_among(const State& s, std::string_view record, const auto& values) {
+  for (const EditionRecord& known : kEditionRecords)
+    if (known.value == record && known.oldest_rules > s.rules_version) return false;
+  return std::ranges::count(values, record) > 0;
+}
+
+// Whether the venue's edition is one of `values`. It is false before rules version 11.
 [[gnu::cold]] inline bool has_edition(const State& s, const auto& values) {
   auto record = s.records.find(kPolicies, kEditionKey);
-  if (!record || s.rules_version < kRules11) return false;
-  if (s.rules_version < kRules12 && record->value != R"("0.4")") return false;
-  return std::ranges::count(values, record->value) > 0;
+  return record && s.rules_version >= kRules11 && is_edition_among(s, record->value, values);
 }
 
 // Whether the venue's edition, or else a simulation's, is one of `values`. It selects trading rules of rules version
@@ -18,7 +24,7 @@ namespace lockstep {
 [[gnu::cold]] inline bool has_trading_edition(const State& s, const auto& values) {
   auto record = s.records.find(kPolicies, kEditionKey);
   if (!record) record = s.records.find(kSettings, kSimEditionKey);
-  return record && s.rules_version >= kRules12 && std::ranges::count(values, record->value) > 0;
+  return record && s.rules_version >= kRules12 && is_edition_among(s, record->value, values);
 }
 
 }  // namespace lockstep

@@ -14,6 +14,16 @@ struct BadSnapshot : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
+// The rules version that writes a snapshot format.
+inline uint32_t rules_of_format(uint16_t format) {
+  std::string known;
+  for (const RulesVersion& row : kRulesVersions) {
+    if (row.snapshot_format == format) return row.number;
+    known.append(known.empty() ? "" : " or ").append(std::to_string(row.snapshot_format));
+  }
+  throw BadSnapshot("not a snapshot of format " + known);
+}
+
 class SnapshotReader {
  public:
   SnapshotReader(const uint8_t* data, size_t size) : begin_(data), in_(data, data + size) {}
@@ -26,10 +36,7 @@ class SnapshotReader {
       format = in_.u16();
     }
     state_ = std::make_unique<State>();
-    for (uint32_t rules = kRules8; rules < kNewestRules; ++rules)
-      if (format == snapshot_format(rules)) state_->rules_version = rules;
-    if (format != snapshot_format(state_->rules_version))
-      throw BadSnapshot("not a snapshot of format 2 or 3 or 4 or 5 or 6");
+    state_->rules_version = rules_of_format(format);
     try {
       load();
     } catch (const std::exception& e) {

@@ -15,7 +15,7 @@
 namespace lockstep {
 
 inline constexpr uint8_t kSnapshotMagic[4] = {'L', 'S', 'N', 'P'};
-constexpr uint16_t snapshot_format(uint32_t rules) { return static_cast<uint16_t>(rules - kRules8 + 2); }
+constexpr uint16_t snapshot_format(uint32_t rules) { return kRulesVersions[rules - kRules8].snapshot_format; }
 
 inline DarkBookRow dark_row(const DarkBook& d) {
   return {d.rules, d.tried_price, d.cross_ns, d.held_ns, d.indicated[0], d.indicated[1], d.indicated[2]};

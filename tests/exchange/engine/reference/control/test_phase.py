@@ -204,7 +204,7 @@ def test_an_order_that_joins_a_halted_closing_call_is_requeued(kind):
     """R11.3: the phase alone would tell a feed that the order waits beside the book."""
     venue = Recorder(build_engine(kind))
     venue.open_market(ABC)
-    venue.send(PutRecord(0, POLICIES, EDITION, b'"0.5"', "e", "op"))
+    venue.send(PutRecord(0, POLICIES, EDITION, b'"0.6"', "e", "op"))
     venue.send(SetPhase(1, Phase.CLOSING_AUCTION, "c", "op"), Halt(1, 0, 0, "h", "op", "x"))
 
     accepted, *rest = venue.send(buy(1, "a", 10, 900, time_in_force=TimeInForce.AT_THE_CLOSE))

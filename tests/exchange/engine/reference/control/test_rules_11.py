@@ -33,7 +33,7 @@ def test_more_flags_are_read_from_version_11_and_must_be_known(engine):
 
 def test_the_flags_of_each_rules_version():
     """Those of a released version never change: its logs must replay the same."""
-    assert MORE_FLAGS[8:] == [0, 0, 0, 65536, 196608]
+    assert MORE_FLAGS[8:] == [0, 0, 0, 65536, 196608, 196608]
     assert {flag.bit for flag in FLAGS} == set(OrderFlag) - {OrderFlag.PRICE_SCALED}
 
 

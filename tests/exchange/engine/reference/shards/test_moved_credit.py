@@ -28,7 +28,7 @@ def two_shards(moving=ABC, account_type=0):
         shard.open_market(listed)
         limits = AccountLimits(1, account_type, credit_limit=2 * SHARE * UNIT)
         shard.send(
-            PutRecord(-1, POLICIES, "edition", b'"0.5"', "e", "op"),
+            PutRecord(-1, POLICIES, "edition", b'"0.6"', "e", "op"),
             *(PutRecord(-1, MAP, name, b"{}", name, "op") for name in ("s1", "s2")),
             PutRecord(-1, SUB_ACCOUNTS, "m1/m1", b'["m1.a"]', "f", "op"),
             CreateAccount(1, "m1.a", "a", "op"),

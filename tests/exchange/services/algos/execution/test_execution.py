@@ -8,6 +8,7 @@ import msgspec
 import pytest
 
 from exchange.errors import ClientFault
+from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.services.algos.execution.costs import analyse
 from exchange.services.algos.execution.parent import ChildOutcome, Parent
 from exchange.services.algos.execution.report import render
@@ -20,7 +21,7 @@ S = 10**9
 
 
 def start(volumes=(), **given):
-    market = Market(record=True, start_ns=20_000 * DAY_NS)
+    market = Market(record=True, start_ns=20_000 * DAY_NS, edition=NEWEST_EDITION)
     instrument = market.add_instrument("ABC", max_order_qty=10_000)
     market.submit("mm", "ABC", "sell", 10_000, 101)
     market.submit("mm", "ABC", "buy", 10_000, 99)

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from decimal import Decimal
 from statistics import NormalDist
 
+from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.sim import Market
 
 BUY, SELL = 1, -1
@@ -345,7 +346,7 @@ class Floor:
     """
 
     def __init__(self, seed):
-        self.market = Market(record=True)
+        self.market = Market(record=True, rules=NEWEST_RULES)
         self.rng = random.Random(seed)
         self.subjects = set()
         self.books, self.takers, self.underlyings = [], [], {}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.services.surveillance.detection.insider import InsiderInquiry
 from exchange.services.surveillance.monitoring import memory, monitor
 from exchange.services.surveillance.thresholds import Thresholds
@@ -12,7 +13,7 @@ from exchange.sim import Market
 
 @pytest.fixture
 def market():
-    simulated = Market(record=True)
+    simulated = Market(record=True, rules=NEWEST_RULES)
     simulated.add_instrument("ABC", tick="0.01")
     return simulated
 

@@ -20,7 +20,7 @@ MAIN, SUB, PERCENT = 1, 4, 10**6
 CAP = 100 * 1_000 * UNIT
 
 
-def market(edition="0.5", second_rate=5):
+def market(edition="0.6", second_rate=5):
     """The first tier ends at a quantity of 100, and the leverage allows the second."""
     shard = Shard()
     shard.open_market(replace(ABC, asset_class=AssetClass.FUTURE))
@@ -76,6 +76,6 @@ def test_a_family_that_is_already_split_can_close():
     shard = market("0.4")
     shard.send(sell(2, "s", 200, 1_000), buy(1, "a", 100, 1_000))
     shard.send(buy(1, "b", 100, 1_000, account_id=SUB))
-    shard.send(PutRecord(-1, POLICIES, "edition", b'"0.5"', "e2", "op"))
+    shard.send(PutRecord(-1, POLICIES, "edition", b'"0.6"', "e2", "op"))
     assert "use one account" in refusal(shard, buy(1, "more", 10, 1_000))
     assert shard.told(sell(1, "close", 100, 1_000)) == ["accepted close 100 @ 1000"]
