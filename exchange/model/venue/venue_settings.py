@@ -13,6 +13,12 @@ EDITION: Final = "edition"
 """In `POLICIES`."""
 SIM_EDITION: Final = "sim_edition"
 """In `SETTINGS`: that of a simulated market, which gets no price protection by default."""
+SKIPPED_RULES_12: Final = "skipped_rules_12"
+"""In `SETTINGS`: present if the venue went from older rules straight to version 13 or later.
+
+Its programs were written for release 0.4.0 or earlier, so they cannot rely on what 0.5.0 tied to
+rules version 12 instead of edition 0.5.
+"""
 
 PAPER_MIC: Final = "XSIM"
 SPOT_SUFFIX: Final = ".SPOT"

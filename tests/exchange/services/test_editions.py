@@ -39,7 +39,7 @@ def test_ordinary_spellings_name_an_edition(given):
     assert parse_edition(given) == "0.4"
 
 
-@pytest.mark.parametrize("given", ["0.6", "0.40", 4, "latest", True, ["0.4"]])
+@pytest.mark.parametrize("given", ["0.9", "0.40", 4, "latest", True, ["0.4"]])
 def test_an_unknown_edition_is_refused_with_the_known_ones(given):
     with pytest.raises(OperatorFault, match=r"not a known edition; choose 0\.2, 0\.3, 0\.4"):
         check_config(NodeConfig("data", edition=given))
@@ -181,7 +181,7 @@ async def test_an_unreadable_edition_turns_every_safeguard_on(tmp_path):
 
         for value in (b'"9.9"', b"{"):
             await v.admin.put_record("auth.policy", "edition", value)
-            assert await edition_of(v.admin) == ("0.5", False)
+            assert await edition_of(v.admin) == ("0.6", False)
         assert "exctl edition set" in " ".join(await eventually(alarms))
         await exctl(v, "edition", "set", "0.4", "--yes")
         assert await edition_of(v.admin) == ("0.4", True)
@@ -206,7 +206,9 @@ async def test_every_shard_follows(tmp_path):
 
 
 @pytest.mark.parametrize("module", ["node.market.host", "services.runtime.hosting.runner"])
-@pytest.mark.parametrize(("release", "edition"), [("0.3.0", "0.4"), ("0.4.0", "0.5")])
+@pytest.mark.parametrize(
+    ("release", "edition"), [("0.3.0", "0.4"), ("0.4.0", "0.5"), ("0.5.0", "0.6")]
+)
 async def test_a_change_is_refused_while_an_older_release_runs(
     tmp_path, monkeypatch, module, release, edition
 ):
@@ -242,3 +244,40 @@ async def test_a_shard_takes_edition_0_5_only_once_its_rules_are_upgraded(tmp_pa
         assert await edition_of(shard) == ("0.4", True)
         await shard.upgrade_rules()
         await eventually(has_followed)
+
+
+async def test_edition_0_6_needs_rules_version_13(tmp_path, monkeypatch):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: 12)
+    async with venue(tmp_path, node={"edition": "0.6"}, edition=None) as v:
+        assert await edition_of(v.admin) == ("0.5", True)
+        assert await refusal(v.admin.set_edition("0.6")) == "RULES_VERSION_TOO_OLD"
+        await v.admin.upgrade_rules()
+        await v.admin.set_edition("0.6")
+        assert await edition_of(v.admin) == ("0.6", True)
+
+
+EXTENDED_ORDER = "35=D|11={}|55=ABC|54=1|40=2|38=1|44=100|336=6"
+
+
+@pytest.mark.parametrize("edition", [None, "0.4"])
+@pytest.mark.parametrize(("rules", "opts_in"), [(11, False), (12, True)])
+async def test_an_upgrade_keeps_what_tag_336_means_until_the_edition_changes(
+    tmp_path, monkeypatch, edition, rules, opts_in
+):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: rules)
+    sessions = {
+        "LAX": {"member": "alice", "strict_fields": False},
+        "STRICT": {"member": "alice", "strict_fields": True},
+    }
+    config = {"fix": FIX | {"sessions": sessions}}
+    async with venue(tmp_path, "fix", secure=True, config=config, edition=edition) as v:
+        lax = await trader(v, "LAX")
+        assert (336 in await lax.ask(EXTENDED_ORDER.format(1), "150=0")) == opts_in
+
+        await v.admin.upgrade_rules()
+        await eventually(lambda: v.context("fix").home.directory.rules_version > rules)
+        assert (336 in await lax.ask(EXTENDED_ORDER.format(2), "150=0")) == opts_in
+        await (await trader(v, "STRICT")).ask(EXTENDED_ORDER.format(3), "150=0|336=6")
+
+        await select(v, "0.5")
+        await lax.ask(EXTENDED_ORDER.format(4), "150=0|336=6")

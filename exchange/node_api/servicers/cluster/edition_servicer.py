@@ -7,10 +7,10 @@ import secrets
 
 from exchange.api.v1 import edition_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
-from exchange.model.store.namespaces import POLICIES
+from exchange.model.store.namespaces import POLICIES, SETTINGS
 from exchange.model.venue.editions import OLDEST_RULES, parse_edition
-from exchange.model.venue.venue_settings import EDITION, OVERRIDES
-from exchange.model.versions.rules_version import RULES_9, RULES_10, ActivateRules
+from exchange.model.venue.venue_settings import EDITION, OVERRIDES, SKIPPED_RULES_12
+from exchange.model.versions.rules_version import RULES_9, RULES_10, RULES_12, ActivateRules
 from exchange.node_api.servicers.admin_submitter import AdminSubmitter
 from exchange.rpc.call import Call
 from exchange.rpc.managed_records import write_record
@@ -73,3 +73,12 @@ async def keep_implied_edition(core: Core, call: Call) -> None:
         desk = AdminSubmitter(core)
         await desk.submit(ActivateRules(RULES_9, **desk.signature(call, secrets.token_hex(12))))
     await write_record(core, call, POLICIES, EDITION, directory.edition)
+
+
+async def note_skipped_rules(core: Core, call: Call) -> None:
+    """Store `SKIPPED_RULES_12` on the home shard. Call it after `keep_implied_edition`."""
+    directory = core.directory
+    is_home = directory.shards.own in {"", directory.shards.home}
+    is_noted = directory.records.version(SETTINGS, SKIPPED_RULES_12)
+    if is_home and directory.rules_version < RULES_12 and not is_noted:
+        await write_record(core, call, SETTINGS, SKIPPED_RULES_12, value=True)

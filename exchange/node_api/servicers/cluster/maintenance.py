@@ -14,7 +14,10 @@ from exchange.model.reject import RejectReason
 from exchange.model.versions.rules_version import NEWEST_RULES, ActivateRules
 from exchange.node_api.servicers.admin_submitter import AdminSubmitter
 from exchange.node_api.servicers.cluster.cluster_control import ClusterControlServicer
-from exchange.node_api.servicers.cluster.edition_servicer import keep_implied_edition
+from exchange.node_api.servicers.cluster.edition_servicer import (
+    keep_implied_edition,
+    note_skipped_rules,
+)
 from exchange.rpc.access.principal import operator_of
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -39,6 +42,7 @@ class MaintenanceServicer(ClusterControlServicer):
         desk = AdminSubmitter(self._market)
         command = ActivateRules(NEWEST_RULES, **desk.signature(call, request.request_id))
         await keep_implied_edition(self._market, call)
+        await note_skipped_rules(self._market, call)
         try:
             response = await desk.answer(command, pb.UpgradeRulesResponse)
             response.changed = True

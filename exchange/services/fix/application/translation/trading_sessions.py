@@ -1,10 +1,18 @@
-"""TradingSessionID (336) of an order, with which it opts in to extended hours."""
+"""TradingSessionID (336) of an order, with which it opts in to extended hours.
+
+Without `strict_fields`, release 0.4.0 ignored the field, and release 0.5.0 applies it from rules
+version 12 under every edition. Each venue keeps the meaning that its clients know: one that never
+ran version 12, but was upgraded past it, goes on ignoring the field until it selects edition 0.5.
+"""
 
 from __future__ import annotations
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.model.market.instrument import Instrument
+from exchange.model.store.namespaces import SETTINGS
+from exchange.model.venue.editions import is_at_least
+from exchange.model.venue.venue_settings import SKIPPED_RULES_12
 from exchange.protocols.fix.codec import FixMessage
 from exchange.protocols.fix.tags import named
 from exchange.protocols.gateway_link.commands import PlainOrder
@@ -36,4 +44,8 @@ def check_sessions_unchanged(peer: FixPeer, replace: FixMessage, terms: api.Orde
 
 
 def _sessions(peer: FixPeer, message: FixMessage) -> list[str]:
-    return peer.policy.trading_sessions(message, peer.ctx.home.directory.rules_version)
+    directory = peer.ctx.home.directory
+    has_skipped = directory.records.version(SETTINGS, SKIPPED_RULES_12)
+    if has_skipped and not (peer.config.strict_fields or is_at_least(directory.edition, "0.5")):
+        return []
+    return peer.policy.trading_sessions(message, directory.rules_version)
