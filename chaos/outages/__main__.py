@@ -138,7 +138,7 @@ def _search(args: argparse.Namespace) -> bool:
     coverage = Counter[str]()
     failed = late = outages = 0
     for seed, verdict in _verdicts(args):
-        coverage.update(verdict.coverage)
+        coverage.update(verdict.disturbed.coverage)
         late += verdict.is_liquidation_late
         outages += len(verdict.disturbed.outages)
         answers = verdict.disturbed.answers.values()
@@ -185,7 +185,7 @@ def _show(steps: list[Step], verdict: Verdict) -> None:
             _say(str(step))
     for kind, text in verdict.findings:
         _say(f"# {kind}: {text}")
-    for line in _coverage_lines(verdict.coverage):
+    for line in _coverage_lines(verdict.disturbed.coverage):
         _say(f"# {line}")
     if verdict.is_liquidation_late:
         _say("# compared only up to a liquidation that an outage put off")

@@ -7,12 +7,11 @@ carries its result over to the disturbed one.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from datetime import datetime, timedelta
 from decimal import Decimal
 from functools import partial
 from itertools import product
-from types import MappingProxyType
 from typing import NamedTuple
 
 from chaos.outages.deployment import COURIER, services_for
@@ -37,13 +36,11 @@ class Verdict(NamedTuple):
     Attributes:
         is_liquidation_late: an outage put off a liquidation, which then meets another market.
             Only the requests before it were compared, and not the final balances.
-        coverage: how many accounts the wealth judge compared in what way, or why it did not.
     """
 
     findings: list[Finding]
     disturbed: Result
     is_liquidation_late: bool = False
-    coverage: Mapping[str, int] = MappingProxyType({})
 
     @property
     def kinds(self) -> list[str]:
@@ -74,9 +71,9 @@ def check(steps: list[Step], options: Options) -> Verdict:
     verdict, calm = min(tried, key=lambda pair: len(pair[0].findings))
     if _is_stuck(calm):
         return verdict
-    differences, coverage = _judge_wealth(calm, options.rules)
+    differences, disturbed.coverage = _judge_wealth(calm, options.rules)
     findings = verdict.findings + [Finding("wealth", text) for text in differences]
-    return verdict._replace(findings=findings, coverage=coverage)
+    return verdict._replace(findings=findings)
 
 
 def _judge_wealth(calm: Result, rules: int) -> Judgement:
@@ -86,7 +83,11 @@ def _judge_wealth(calm: Result, rules: int) -> Judgement:
             reported[who][unit] = amount
     if rules < RULES_12:
         return Judgement([], Counter({f"{LEFT_OUT}rules version {rules}": len(reported)}))
-    requests = [Request(*x.step, x.busted) for x in calm.answers.values() if not x.refusal]
+    requests = [
+        Request(*answer.step, calm.busted[number])
+        for number, answer in calm.answers.items()
+        if not answer.refusal
+    ]
     end = max([RECOVERED, *(request.at for request in requests)])
     return judge_wealth(requests, calm.published, end, reported)
 
@@ -109,7 +110,7 @@ def _refunded_withdrawals(disturbed: Result) -> list[Step]:
     if any(step.args[0].startswith("interest.") for step in disturbed.accepted("rule")):
         return []
     found = []
-    for step, refusal, retried_at, *_ in disturbed.answers.values():
+    for step, refusal, retried_at, _ in disturbed.answers.values():
         if step.verb == "wire_out" and retried_at and refusal.startswith("failed: "):
             found += [step._replace(verb="withdraw"), Step(retried_at, "deposit", step.args)]
     return found
@@ -187,9 +188,9 @@ def _late_liquidation(disturbed: Result, calm: Result) -> datetime | None:
         return None
     first = min(missing).at
     early = [trade for trade in extra if trade.at <= first]
-    liquidated = {trade.account for trade in early}
-    put_off = {x.symbol for x in missing if x.at == first and x.account not in liquidated}
-    if not put_off or any(x.at < first or x.symbol not in put_off for x in early):
+    liquidated = {trade.account_id for trade in early}
+    put_off = {x.instrument_id for x in missing if x.at == first and x.account_id not in liquidated}
+    if not put_off or any(x.at < first or x.instrument_id not in put_off for x in early):
         return None
     outages = [one for one in disturbed.outages if one.service == "clearing"]
     is_in_outage = any(one.began <= first <= one.ended + CALL_GRACE for one in outages)

@@ -17,8 +17,8 @@ from chaos.outages.result import (
     Outage,
     Result,
     audit_clearing,
-    forced_trades,
     read_balances,
+    read_forced_trades,
 )
 from chaos.outages.schedule import FAILURES, OUTAGE_VERBS, RECOVERED, Step, due_times
 from chaos.outages.tape import read_tape
@@ -127,8 +127,8 @@ class _Player:
                 await self._request(number, step, retried_at)
                 return
             await self._deployment.tick()  # as the calm venue does instead of this request
-        busted = self._requests.busted.get(self._requests.key, ())
-        self._result.answers[number] = Answer(step, refusal, retried_at, is_in_outage, busted)
+        self._result.answers[number] = Answer(step, refusal, retried_at, is_in_outage)
+        self._result.busted[number] = self._requests.busted.get(self._requests.key, ())
 
     async def _disturb(self, step: Step) -> None:
         """A failure of a service that is down starts it first, and so interrupts its recovery."""
@@ -168,5 +168,5 @@ class _Player:
             result.findings += [Finding("bank", text) for text in await self._bank.problems()]
         for shard in self._deployment.shards:
             result.published += await read_tape(shard, times)
-        result.forced_trades = forced_trades(result.published)
+            result.forced_trades += await read_forced_trades(shard, times)
         result.balances = await read_balances(self._admin, result.accepted("account"))

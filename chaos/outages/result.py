@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from datetime import datetime
+from datetime import UTC, datetime
 from decimal import Decimal
-from fractions import Fraction
 from typing import NamedTuple
 
 from chaos.outages.requests import holder
 from chaos.outages.schedule import Step
-from chaos.outages.wealth.facts import Published, Trade
+from chaos.outages.wealth.facts import Published
 from exchange.client import AsyncClient
+from exchange.model.batches.event_scan import kinds_of
+from exchange.model.event import Trade
+from exchange.model.orders.forced import LIQUIDATION
+from exchange.model.units import NS_PER_S
 from exchange.rpc.catalogue import request_for
 
 SHEET = "the balance sheet"
+_TRADES = kinds_of(Trade)
 
 
 class Finding(NamedTuple):
@@ -31,14 +37,12 @@ class Answer(NamedTuple):
         step: with the amount that took effect.
         refusal: "" if it was accepted.
         retried_at: when it was answered, if its service went down before the first answer.
-        busted: the ids of the trades that it busted.
     """
 
     step: Step
     refusal: str = ""
     retried_at: datetime | None = None
     is_in_outage: bool = False
-    busted: tuple[int, ...] = ()
 
 
 class Outage(NamedTuple):
@@ -53,26 +57,29 @@ class ForcedTrade(NamedTuple):
     """A trade of a liquidation, at the time of the step during which it happened."""
 
     at: datetime
-    account: str
-    symbol: str
+    account_id: int
+    instrument_id: int
     qty: int
-    price: Fraction
+    price: int
 
 
 @dataclass
 class Result:
     """The answers, final balances and findings of one run of the outage search.
 
-    `answers` are by step number, and `balances` by account and unit.
+    `answers` and the ids of `busted` trades are by step number, and `balances` by account and unit.
+    `coverage` is how many accounts the wealth judge compared in what way, or why it did not.
     """
 
     answers: dict[int, Answer] = field(default_factory=dict)
     balances: dict[tuple[str, str], Decimal] = field(default_factory=dict)
-    published: list[Published] = field(default_factory=list)
     forced_trades: list[ForcedTrade] = field(default_factory=list)
     findings: list[Finding] = field(default_factory=list)
     outages: list[Outage] = field(default_factory=list)
     waits: list[str] = field(default_factory=list)
+    busted: dict[int, tuple[int, ...]] = field(default_factory=dict)
+    published: list[Published] = field(default_factory=list)
+    coverage: Mapping[str, int] = field(default_factory=dict)
 
     def accepted(self, verb: str) -> list[Step]:
         """The steps of a verb that took effect."""
@@ -100,15 +107,25 @@ async def read_balances(admin: AsyncClient, accounts: list[Step]) -> dict[tuple[
     return {key: amount for key, amount in found.items() if amount}
 
 
-def forced_trades(published: list[Published]) -> list[ForcedTrade]:
-    """The trades of liquidations."""
-    return [
-        ForcedTrade(trade.at, party.account, trade.symbol, trade.qty, trade.price)
-        for trade in published
-        if isinstance(trade, Trade)
-        for party, _ in trade.sides
-        if party.is_forced
-    ]
+async def read_forced_trades(shard: AsyncClient, times: list[datetime]) -> list[ForcedTrade]:
+    """The liquidations in one shard's log. `times` are those of the steps, in order."""
+    found = []
+    last_seq = (await shard.status()).last_seq
+    async with shard.events(kinds=_TRADES) as pages:
+        async for page in pages:
+            for batch in page.batches:
+                logged_at = datetime.fromtimestamp(batch.head.ts_ns // NS_PER_S, UTC)
+                at = times[bisect_right(times, logged_at) - 1]
+                found += [
+                    ForcedTrade(at, order.account_id, trade.instrument_id, trade.qty, trade.price)
+                    for record in batch.of_kinds(_TRADES)
+                    if isinstance(trade := record.event, Trade)
+                    for order in (trade.buy, trade.sell)
+                    if order.source == LIQUIDATION
+                ]
+            if page.position.seq >= last_seq:
+                break
+    return found
 
 
 async def audit_clearing(admin: AsyncClient) -> list[Finding]:

@@ -65,7 +65,7 @@ def test_only_a_liquidation_that_an_outage_put_off_may_differ(disturbed_day, cal
     def liquidated(day, price):
         return Result(
             balances={("alice", "USD"): price},
-            forced_trades=[ForcedTrade(moment(day), "alice", "ABC", 1, price)],
+            forced_trades=[ForcedTrade(moment(day), 1, 1, 1, price)],
             outages=[Outage("clearing", moment("Mon"), moment("Wed"))],
         )
 
@@ -75,11 +75,11 @@ def test_only_a_liquidation_that_an_outage_put_off_may_differ(disturbed_day, cal
     assert verdict.is_liquidation_late == (not kinds)
 
 
-@pytest.mark.parametrize(("symbol", "kinds"), [("ABC", []), ("DEF", ["liquidation"])])
-def test_a_put_off_liquidation_excuses_none_in_another_instrument(symbol, kinds):
+@pytest.mark.parametrize(("instrument_id", "kinds"), [(1, []), (2, ["liquidation"])])
+def test_a_put_off_liquidation_excuses_none_in_another_instrument(instrument_id, kinds):
     outages = [Outage("clearing", moment("Mon"), moment("Wed"))]
-    sold = ForcedTrade(moment("Tue"), "bob", symbol, 1400, 50)
+    sold = ForcedTrade(moment("Tue"), 2, instrument_id, 1400, 50)
     disturbed = Result(balances={("bob", "USD"): 70_000}, forced_trades=[sold], outages=outages)
-    calm = Result(forced_trades=[ForcedTrade(moment("Tue"), "alice", "ABC", 10, 50)])
+    calm = Result(forced_trades=[ForcedTrade(moment("Tue"), 1, 1, 10, 50)])
 
     assert compare(disturbed, calm).kinds == kinds

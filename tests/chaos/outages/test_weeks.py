@@ -46,8 +46,8 @@ def test_each_customer_ends_with_what_the_rules_give_it(name):
     verdict = play(seed, features, engine_of(seed))
 
     assert verdict.findings == []
-    compared = verdict.coverage.get(EXACT, 0) + verdict.coverage.get(BOUNDED, 0)
-    assert compared > sum(verdict.coverage.values()) / 2
+    compared = verdict.disturbed.coverage.get(EXACT, 0) + verdict.disturbed.coverage.get(BOUNDED, 0)
+    assert compared > sum(verdict.disturbed.coverage.values()) / 2
 
 
 @pytest.mark.parametrize("engine", BUILT_ENGINES)
