@@ -21,7 +21,7 @@ from exchange.model.money.risk_command import SetFeeSchedule
 from exchange.model.money.valuation import SetPriceProtection
 from exchange.model.store.namespaces import POLICIES
 from exchange.model.store.record_store import ANY_VERSION, PutRecord
-from exchange.model.venue.editions import edition_under
+from exchange.model.venue.editions import NEWEST_EDITION, edition_under
 from exchange.model.venue.venue_settings import EDITION
 from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.rpc.translate.admin import instrument_of
@@ -40,7 +40,7 @@ SHARE = {"symbol": "ABC", "tick_size": "0.01", "reference_price": 100}
 BANDS_OF_0_4 = {"static_band_bp": 1000, "rules": {"dynamic_band_bp": 500, "volatility_call": "2m"}}
 DAILY_LIMIT = "equity of 0.4.0"
 OWN_VENUES = {
-    "no settings": Venue(edition="0.5", instruments=[SHARE]),
+    "no settings": Venue(edition=NEWEST_EDITION, instruments=[SHARE]),
     "no edition": Venue(instruments=[SHARE]),
     DAILY_LIMIT: Venue(edition="0.4", instruments=[SHARE | BANDS_OF_0_4]),
 }

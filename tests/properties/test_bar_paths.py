@@ -9,6 +9,7 @@ from itertools import pairwise
 import pytest
 
 from exchange.backtest import Backtest, Strategy, open_recordings
+from exchange.model.venue.editions import NEWEST_EDITION
 from tests.effort import often
 
 START_S, BAR_S, NS = 1_709_510_400, 60, 10**9
@@ -124,7 +125,9 @@ def tick_table(rows):
 
 
 def run(table, strategy, **options):
-    return Backtest(open_recordings(table, tick=1, lot=1), edition="0.5", **options).run(strategy)
+    return Backtest(open_recordings(table, tick=1, lot=1), edition=NEWEST_EDITION, **options).run(
+        strategy
+    )
 
 
 def fills_by_bar(results):

@@ -8,6 +8,7 @@ from decimal import Decimal
 
 import pytest
 
+from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.sim import Market
 
 RATES = {"USD": 1, "EUR": 1, "BTC": 100, "ETH": 10}
@@ -27,7 +28,8 @@ def uncross_at(market, symbol, price, qty):
 
 def falsified_market(rng, factors=("0.1", "0.5", "1", "1", "1", "2", "10")):
     """Returns the market and its false prices. Some assets are valued through two pairs."""
-    market, prices = Market(), {}
+    market = Market(rules=NEWEST_RULES)
+    prices = {}
     optional = [pair for pair in PAIRS[2:] if rng.random() < 0.6]
     for symbol in (*PAIRS[:2], *optional, *SHARES):
         base, currency = ("", SHARES[symbol]) if symbol in SHARES else symbol.split("-")
