@@ -50,6 +50,7 @@ def _covering_tests():
     path.touch()
     # --old-file: the copy uses this checkout's environment, and must install nothing into it.
     make = ["make", "--keep-going", "--old-file=.venv/.setup-stamp", "--old-file=judges"]
+    make += ["ARGS=", "AREA="]  # those of `make mutants` would reach pytest
     outcome = judging.run(TREE, [*make, *CI_TESTS], LOCKSTEP_REACHED=str(path))
     print(f"{len(outcome.passed)} tests passed; {len(set(outcome.failed))} failed and are left out")
     return {

@@ -89,7 +89,7 @@ def run(tree, command, **settings):
 def run_tests(tree, tests, *options, **settings):
     """Run those of the tests that CI runs, up to the first failure. A crash is a failure."""
     (tree / "tests.txt").write_text("\n".join(tests), "utf-8")
-    in_order = ("-n", "2", "--maxschedchunk=1", "--randomly-dont-reorganize", "--exitfirst")
+    in_order = ("-n2", "--maxschedchunk=1", "--randomly-dont-reorganize", "--exitfirst")
     command = [sys.executable, "-m", "pytest", *CI_TIERS, *in_order, *options, "@tests.txt"]
     return run(tree, command, **settings)
 
@@ -119,18 +119,26 @@ def likeliest_first(fault, seconds):
     return sorted(costs, key=costs.get)
 
 
+def _is_caused_by(tree, number, test):
+    """Whether a test, run alone, fails with the fault and passes without it."""
+    fails_again = run_tests(tree, [test], LOCKSTEP_MUTANT=str(number)).failed
+    return bool(fails_again) and not run_tests(tree, [test]).failed
+
+
 def find_failure(tree, number, tests, minutes):
-    """The first of the tests that fails with the fault on, or None; and how many passed."""
+    """The first of the tests that the fault makes fail, or None; and how many passed."""
     deadline = time.monotonic() + 60 * minutes
+    waiting = list(tests)
     passed = 0
-    start = 0
     size = FIRST_BATCH
-    while start < len(tests) and (left := deadline - time.monotonic()) > 0:
-        batch = tests[start : start + size]
+    while waiting and (left := deadline - time.monotonic()) > 0:
+        batch = waiting[:size]
         outcome = run_tests(tree, batch, f"--minutes={left / 60}", LOCKSTEP_MUTANT=str(number))
         passed += len(outcome.passed)
-        if outcome.failed:
+        if outcome.failed and _is_caused_by(tree, number, outcome.failed[0]):
             return outcome.failed[0], passed
-        start += size
+        # A failure ends a run, so the rest of its batch is still to do.
+        done = {*outcome.passed, outcome.failed[0]} if outcome.failed else set(batch)
+        waiting = [test for test in waiting if test not in done]
         size *= 8
     return None, passed

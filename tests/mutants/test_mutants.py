@@ -95,18 +95,19 @@ def test_a_fault_is_found_by_a_test_that_reaches_it_or_survives(tmp_path, monkey
     (tmp_path / "tests/test_sizes.py").write_text(
         "from sizes import fits\n"
         "def test_other(): pass\n"
+        "def test_broken(): assert False\n"
         "def test_small(): assert fits(1)\n"
         "def test_limit(): assert not fits(10)\n"
     )
-    small, limit = (f"tests/test_sizes.py::test_{name}" for name in ("small", "limit"))
+    small, limit, broken = (f"tests/test_sizes.py::test_{x}" for x in ("small", "limit", "broken"))
     reached = tmp_path / "reached"
     command = [sys.executable, "-m", "pytest", "tests/test_sizes.py"]
 
     outcome = judging.run(tmp_path, command, LOCKSTEP_REACHED=os.fspath(reached))
 
-    assert (len(outcome.passed), outcome.failed) == (3, [])
+    assert (len(outcome.passed), outcome.failed) == (3, [broken])
     assert judging.read_reached(reached) == {7: {small, limit}}
-    assert judging.find_failure(tmp_path, 7, [small], minutes=10) == (None, 1)
+    assert judging.find_failure(tmp_path, 7, [broken, small], minutes=10) == (None, 1)
     assert judging.find_failure(tmp_path, 7, [small, limit], minutes=10)[0] == limit
 
 
