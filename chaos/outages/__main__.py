@@ -23,6 +23,7 @@ from chaos.outages.schedule import FAILURES, Step, parse
 from chaos.outages.shrink import shrink
 from chaos.outages.validation import validate
 from chaos.outages.venue import Options
+from chaos.outages.wealth.judge import NO_RULE
 from chaos.seeded_engine import engine_of
 from exchange.model.versions.rules_version import NEWEST_RULES, RULES_11
 
@@ -158,7 +159,8 @@ def _search(args: argparse.Namespace) -> bool:
         _say(f"{late} seeds were compared only up to a liquidation that an outage put off")
     for line in _coverage_lines(coverage):
         _say(line)
-    return not failed
+    # The judge must follow whatever the generator makes, or it compares nothing.
+    return not failed and not any(how.startswith(NO_RULE) for how in coverage)
 
 
 def _replay(steps: list[Step], shrink_for: str | None, options: Options) -> bool:

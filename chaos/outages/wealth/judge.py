@@ -16,6 +16,7 @@ from chaos.outages.wealth.week import UnknownTerms, final_ledger
 EXACT = "exact"
 BOUNDED = "within a bound for interest"
 LEFT_OUT = "left out for "
+NO_RULE = "left out, because the judge does not know "
 CASH_SIGNS = {"USD": 1, "USD receivable": 1, "USD payable": -1, "USD in perpetuals": 1}
 
 
@@ -36,7 +37,7 @@ def judge_wealth(
     try:
         ledger = final_ledger(requests, published, end)
     except UnknownTerms as unknown:
-        return Judgement([], Counter({f"{LEFT_OUT}{unknown}": len(reported)}))
+        return Judgement([], Counter({f"{NO_RULE}{unknown}": len(reported)}))
     differences: list[str] = []
     coverage = Counter[str]()
     for account in sorted({*ledger.kinds, *reported}):

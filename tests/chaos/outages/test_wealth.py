@@ -9,7 +9,7 @@ import pytest
 
 from chaos.outages.schedule import RECOVERED, moment, parse
 from chaos.outages.wealth.facts import Party, Request, Trade
-from chaos.outages.wealth.judge import BOUNDED, EXACT, judge_wealth
+from chaos.outages.wealth.judge import BOUNDED, EXACT, NO_RULE, judge_wealth
 
 OPENING = """
 Mon 08:00 share ABC 100
@@ -84,9 +84,9 @@ def test_half_a_cent_of_interest_can_be_rounded_either_way(cash, is_right):
 @pytest.mark.parametrize(
     ("step", "coverage"),
     [
-        ("Mon 08:00 rule penalty_bp 5", {"left out for the rule `penalty_bp`": 2}),
-        ("Mon 08:00 lend ann ABC 5", {"left out for the request `lend`": 2}),
-        ("Mon 08:00 announce ABC rights Wed", {"left out for the terms of `rights`": 2}),
+        ("Mon 08:00 rule penalty_bp 5", {f"{NO_RULE}the rule `penalty_bp`": 2}),
+        ("Mon 08:00 lend ann ABC 5", {f"{NO_RULE}the request `lend`": 2}),
+        ("Mon 08:00 announce ABC rights Wed", {f"{NO_RULE}the terms of `rights`": 2}),
         ("Mon 08:00 margin ann PERP 5", {"left out for perpetuals": 1, EXACT: 1}),
     ],
 )
