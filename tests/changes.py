@@ -5,7 +5,8 @@
 | test file | itself |
 | `conftest.py` or data file below `tests/` | the tests of its folder |
 | source file | the area of its package, such as `clearing`, and those in `[changes.areas]` |
-| other file: a rig, a lone module, a page | the test files that import or name it |
+| helper below `tests/` | the test files that use it, also through other helpers |
+| other file, such as a lone module or a page | the test files that import or name it |
 """
 
 from __future__ import annotations
@@ -66,12 +67,36 @@ def _areas_of(path, further_areas):
     return set(packages).union(*further)
 
 
-def _mention(path):
-    """A pattern for the text of a test file that uses the path."""
+def _uses(text, path):
+    """Whether the text of a file imports the path, or names it."""
     if path.suffix != ".py":
-        return rf"\b{re.escape(path.name)}\b"
-    module = path.parent.name if path.stem == "__init__" else path.stem
-    return rf"(?m)^ *(from|import) .*\b{re.escape(module)}\b|\b{re.escape(path.name)}\b"
+        return path.name in text
+    *package, module = (path.parent if path.stem == "__init__" else path.with_suffix("")).parts
+    if module not in text:
+        return False
+    prefix = re.escape(".".join(package))
+    name = re.escape(module)
+    forms = (
+        rf"{prefix}\.{name}\b",
+        rf"from {prefix} import (\([^)]*|.*)\b{name}\b",
+        rf"\n(from|import) {name}\b",  # in a script, from its own folder
+        rf'{name}\.py"',
+    )
+    return any(re.search(form, text) for form in forms)
+
+
+def _with_users(paths, folder):
+    """The paths, and the helpers of the tests that use a changed helper, however indirectly."""
+    helpers = {
+        PurePosixPath(path.relative_to(folder.parent)): path.read_text("utf-8")
+        for path in folder.rglob("*.py")
+        if not path.name.startswith("test_")
+    }
+    found = [path for path in paths if path in helpers]
+    for path in found:
+        if path.name != "conftest.py":
+            found += [x for x, text in helpers.items() if _uses(text, path) and x not in found]
+    return {*paths, *found}
 
 
 def affected_files(paths, folder, files, further_areas):
@@ -79,16 +104,17 @@ def affected_files(paths, folder, files, further_areas):
     known_areas = {name for file in files for name in file.parent.parts}
     areas = set()
     folders = set()
-    mentions = set()
-    for path in paths:
+    used = set()
+    for path in _with_users(paths, folder):
         if not path.is_relative_to("tests"):
             own_areas = _areas_of(path, further_areas) & known_areas
             areas |= own_areas
-            mentions |= set() if own_areas else {_mention(path)}
+            if not own_areas:
+                used.add(path)
         elif path.name == "conftest.py":
             folders.add(path.parent)
         elif path.suffix == ".py" or path.parent.name == "tests":
-            mentions.add(_mention(path))
+            used.add(path)
         else:
             folders.add(PurePosixPath(*path.parts[:2]))
 
@@ -99,6 +125,6 @@ def affected_files(paths, folder, files, further_areas):
         if any(is_in_area(file, area) for area in areas):
             return True
         text = (folder / file).read_text("utf-8")
-        return any(re.search(pattern, text) for pattern in mentions)
+        return any(_uses(text, one) for one in used)
 
     return list(filter(is_affected, files))

@@ -17,7 +17,9 @@ SUITE = {
     "e2e/test_pages.py": 'PAGE = "docs/reference/backup.md"',
     "exchange/engine/test_book.py": "",
     "exchange/services/clearing/test_netting.py": "from tests.node_rig import node",
-    "golden/test_bytes.py": "",
+    "golden/test_bytes.py": "from tests.golden.session import play",
+    "golden/session.py": "from tests.fuzz import (\n    course,\n    steps,\n)",
+    "fuzz/steps.py": "",
     "storage/test_wal.py": "",
 }
 
@@ -35,19 +37,20 @@ SUITE = {
         ("tests/storage/test_wal.py", {"wal"}),
         ("tests/storage/test_deleted.py", set()),
         ("tests/node_rig.py", {"clearing_kills", "netting"}),
+        ("tests/fuzz/steps.py", {"bytes"}),
+        ("tests/guests/node_rig.py", set()),
         ("tests/exchange/conftest.py", {"book", "netting"}),
         ("tests/compatibility/0.4.0/killed.tar.xz", {"venues"}),
     ],
 )
 def test_a_changed_file_selects_its_tests(tmp_path, changed, expected):
+    folder = tmp_path / "tests"
     for name, text in SUITE.items():
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text(text)
-    files = list_test_files(tmp_path)
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+    files = list_test_files(folder)
 
-    found = affected_files(
-        {PurePosixPath(changed)}, tmp_path, files, {"exchange/engine": ["golden"]}
-    )
+    found = affected_files({PurePosixPath(changed)}, folder, files, {"exchange/engine": ["golden"]})
 
     assert {file.stem.removeprefix("test_") for file in found} == expected
 

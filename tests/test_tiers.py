@@ -151,10 +151,9 @@ def test_ci_requires_promises_clients_and_what_the_table_lists(tmp_path):
 def test_an_exception_cannot_take_a_promise_out_of_ci(tmp_path):
     write_suite(tmp_path, required={"except": ["cheap|costly"]})
 
-    refused = run_pytest(tmp_path, "--tier=required")
+    in_ci = passed(tmp_path, "--tier=required")
 
-    assert refused.returncode == pytest.ExitCode.USAGE_ERROR
-    assert "test_opt_in.py::test_promise guards a promise" in refused.stderr
+    assert {"test_opt_in.py::test_promise[cheap]", "test_opt_in.py::test_promise[costly]"} < in_ci
 
 
 def test_a_change_selects_its_area_also_among_given_files(tmp_path):
@@ -174,7 +173,7 @@ def test_the_tests_after_the_deadline_are_listed(tmp_path):
     write_suite(tmp_path)
     (tmp_path / "tests/test_late.py").write_text(
         "import time\nfrom tests.deadline import DEADLINE\n"
-        "def test_first(request): request.config.stash[DEADLINE] = time.monotonic()\n"
+        "def test_first(request): request.config.stash[DEADLINE] = time.time()\n"
         "def test_second(): assert False"
     )
 
@@ -184,13 +183,17 @@ def test_the_tests_after_the_deadline_are_listed(tmp_path):
     assert "    1 tests/test_late.py\n" in done.stdout
     assert (tmp_path / "var/not-reached.txt").read_text() == "tests/test_late.py::test_second\n"
     assert "2 skipped" in run_pytest(tmp_path, "--minutes=0", "tests/test_late.py").stdout
+    later_turn = run_pytest(tmp_path, "--minutes=60", "--began=0", "tests/cli/test_prefixes.py")
+    assert "3 skipped" in later_turn.stdout
+    assert len((tmp_path / "var/not-reached.txt").read_text().splitlines()) == 2 + 3
 
 
 def test_every_entry_names_something_that_exists():
     areas = [*RULES.required["areas"], *chain(*RULES.changes["areas"].values())]
     assert files_of_areas(",".join(areas), list_test_files(ROOT / "tests"))
     assert all((ROOT / folder).is_dir() for folder in RULES.changes["areas"])
-    for entry in [*RULES.quick_rules, *RULES.required["paths"], *RULES.changes["always"]]:
+    assert all(any((ROOT / "tests").glob(f"{start}*")) for start in RULES.required["paths"])
+    for entry in [*RULES.quick_rules, *RULES.changes["always"]]:
         name, _, test = entry.partition("::")
         path = ROOT / "tests" / name
         assert path.exists(), entry

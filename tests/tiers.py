@@ -17,6 +17,7 @@ from __future__ import annotations
 import re
 import textwrap
 import tomllib
+from collections import defaultdict
 from pathlib import Path, PurePosixPath
 
 import pytest
@@ -30,6 +31,7 @@ OPT_IN = ("slow", "conformance", "bots", "guests", "long", "root", "bench")
 BEYOND_CI = {
     "guests": "it needs Debian guests (`make guests`)",
     "bots": "it needs a large trading client (`make bots`)",
+    "image": "it builds the container image (`make image`)",
     "bench": "it measures on an idle machine (`make bench`)",
 }
 
@@ -78,7 +80,8 @@ class Tiers:
             return True
         if any(re.search(pattern, test_id) for pattern in self.required["except"]):
             return False
-        return "promise" in markers or test_id.startswith(tuple(self.required["paths"]))
+        is_listed = test_id.startswith(tuple(self.required["paths"]))
+        return "promise" in markers or (is_listed and "long" not in markers)
 
 
 RULES = pytest.StashKey[Tiers]()
@@ -161,41 +164,39 @@ def _describe(item):
     return item.nodeid.removeprefix("tests/"), {marker.name for marker in item.iter_markers()}
 
 
-def is_selected(item):
+def tiers_of(rules, items):
+    """By item. The table's exceptions do not count if they leave no case of a promise in CI."""
+    tiers = {item: rules.tier_of(*_describe(item)) for item in items}
+    cases = defaultdict(list)
+    for item in items:
+        if item.get_closest_marker("promise") and tiers[item]:
+            cases[item.nodeid.partition("[")[0]].append(item)
+    for of_one_test in cases.values():
+        if all(tiers[item] == "optional" for item in of_one_test):
+            tiers |= dict.fromkeys(of_one_test, "required")
+    return tiers
+
+
+def is_selected(item, tier):
     config = item.config
     rules = config.stash[RULES]
     tiers = chosen_tiers(config)
-    test_id, markers = _describe(item)
     if tiers - PLAIN_TIERS:
         # pytest collects a file on the command line without asking `pytest_ignore_collect`.
-        is_chosen = item.path in config.stash.get(SELECTED_PATHS, {item.path})
-        return is_chosen and rules.tier_of(test_id, markers) in tiers
+        return tier in tiers and item.path in config.stash.get(SELECTED_PATHS, {item.path})
+    test_id, markers = _describe(item)
     if any(name not in config.getoption("markexpr") for name in rules.opt_in(test_id, markers)):
         return False
     return not tiers or ("quick" if rules.is_quick(test_id) else "rest") in tiers
 
 
-def check_promises(rules, items):
-    """Refuse a table whose exceptions take every case of a promise's test out of CI."""
-    tiers = {}
-    for item in items:
-        if item.get_closest_marker("promise"):
-            function = item.nodeid.partition("[")[0]
-            tiers.setdefault(function, set()).add(rules.tier_of(*_describe(item)))
-    for function, found in tiers.items():
-        if found - {None} == {"optional"}:
-            message = f"{function} guards a promise: let `except` in tiers.toml leave a case of it"
-            raise pytest.UsageError(message)
-
-
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config, items):
-    if chosen_tiers(config) == {"required"}:
-        check_promises(config.stash[RULES], items)
+    tiers = tiers_of(config.stash[RULES], items)
     selected = []
     left_out = []
     for item in items:
-        (selected if is_selected(item) else left_out).append(item)
+        (selected if is_selected(item, tiers[item]) else left_out).append(item)
     config.hook.pytest_deselected(items=left_out)
     items[:] = selected
 

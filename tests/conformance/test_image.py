@@ -9,7 +9,7 @@ import pytest
 from tests.conformance.dockerfile import build, copy_context
 from tests.tidy_source import ROOT
 
-pytestmark = [pytest.mark.conformance, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.conformance, pytest.mark.image, pytest.mark.timeout(3600)]
 
 TRADE = """
 exchange up --single --detach --no-services --data /lockstep/data/venue --port 7055

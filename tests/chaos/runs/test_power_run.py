@@ -11,21 +11,23 @@ import pytest
 from chaos.rig.disk_image import keep_mounts_private, missing
 from chaos.rig.site import LAYOUTS
 from chaos.runs import power_run
+from tests.conformance import judges
 
-pytestmark = [
-    pytest.mark.root,
-    pytest.mark.timeout(400),
-    pytest.mark.skipif(bool(missing()), reason=missing()),
-]
+pytestmark = [pytest.mark.root, pytest.mark.timeout(400)]
 
 
 def run(tmp_path, **options):
+    if reason := missing():
+        judges.missing(reason)
     lines = []
     with ThreadPoolExecutor(1, initializer=keep_mounts_private) as private:
         done = private.submit(power_run.run, tmp_path / "run", seed=1, tell=lines.append, **options)
     return done.result(), "\n".join(lines)
 
 
+@pytest.mark.promise(
+    "reference/damaged-data.md", "A power cut of real nodes loses nothing acknowledged"
+)
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_power_cuts_with_damage_lose_nothing(tmp_path, layout):
     summary, output = run(tmp_path, cuts=3, layout=layout)
