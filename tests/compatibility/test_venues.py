@@ -84,6 +84,9 @@ def test_a_released_venue_has_its_content_and_gives_the_released_answers(release
             found += differences(webhook, v.webhooks.get(timeout=TIMEOUT_S), "webhook")
         if shape == "cold":
             check_trade_indexes(bucket)
+        if script.is_since("0.5.0", v.notes):  # or the missed days keep an alarm raised for 30 s
+            ranked = v.exctl("surveillance rank")
+            assert "exit" not in ranked, ranked
         alarmed = ALARMED.get(release, ()) + (("funding",) if script.has_forked(v) else ())
         running_versions(v, alarmed)
         if shape == "three-copies":
