@@ -14,8 +14,12 @@ from exchange.client import ClientError, instrument
 from exchange.client.clearing_calls import Clearing
 from exchange.config.node_config import ChaosConfig
 from exchange.files.text import replace_text
+from exchange.model.market.fences import EXPIRY_DELAY
+from exchange.model.store.namespaces import CLEARING_DUE
+from exchange.model.versions.rules_version import RULES_12
 from tests.exchange.services.clearing.ledger_checks import check_ledger
 from tests.service_rig import venue
+from tests.shard_rig import ShardedVenue
 from tests.waiting import eventually
 
 
@@ -137,6 +141,15 @@ class Desk(Clearing):
         await check_ledger(self.admin)
 
 
+def _engines_know_of_clearing(rig):
+    """An engine puts up no fence before clearing's first record, and tests stop clearing early."""
+    shards = rig.shards.values() if isinstance(rig, ShardedVenue) else [rig]
+    return all(
+        directory.rules_version < RULES_12 or directory.records.version(CLEARING_DUE, EXPIRY_DELAY)
+        for directory in (shard.node.core.directory for shard in shards)
+    )
+
+
 @asynccontextmanager
 async def open_desk(path, *services, start=venue, **options):
     """Starts on Monday the 9th. The books must agree with the engine at the end."""
@@ -148,6 +161,7 @@ async def open_desk(path, *services, start=venue, **options):
         async with start(path, "clearing", *services, node=node, **options) as rig:
             desk = Desk(path, rig.admin, rig.client)
             desk.venue = rig
+            await eventually(lambda: _engines_know_of_clearing(rig))
             yield desk
             await desk.reconcile()
 
