@@ -60,8 +60,8 @@ PYTEST = $(BIN)/python -m pytest -n $(JOBS) --dist worksteal
 CHANGES = --since="$(SINCE)" $(if $(MINUTES),--minutes=$(MINUTES) --began=$(shell date +%s))
 # $(call IN_TURNS,OPTIONS) runs the tests that can share the machine, then those that add network
 # interfaces, then the trading day alone. pytest exits with 5 if a turn has no test.
-IN_TURNS = failed=0; \
-  for turn in "-n 3 $(addprefix --ignore=,$(HOSTS) $(NAMESPACES) $(DAY))" \
+IN_TURNS = @failed=0; \
+  for turn in "-n 4 $(addprefix --ignore=,$(HOSTS) $(NAMESPACES) $(DAY))" \
     "-n 2 $(HOSTS) $(NAMESPACES)" "-n 0 $(DAY)"; do \
     $(BIN)/python -m pytest --dist worksteal $$turn $(1) $(ARGS) || [ $$? = 5 ] || failed=1; \
   done; \
