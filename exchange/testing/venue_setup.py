@@ -21,7 +21,13 @@ from exchange.client import AsyncClient
 from exchange.client.messages import FeeSchedule
 from exchange.files.extras import install_hint
 from exchange.model.notation.spelling import suggestion
-from exchange.model.venue.editions import LIBRARY_RULES, default_of, library_edition, library_rules
+from exchange.model.venue.editions import (
+    LIBRARY_RULES,
+    chosen_rules,
+    default_of,
+    library_edition,
+    library_rules,
+)
 from exchange.model.versions.rules_version import RULES_11
 from exchange.sim.arguments import check_names
 
@@ -66,15 +72,14 @@ class Setup(msgspec.Struct, frozen=True, forbid_unknown_fields=True, dict=True):
 
     def rules_version(self) -> int:
         """The rules version that the venue runs. Raises ValueError."""
+        if self.rules is not None and (chosen := chosen_rules(self.rules)) < RULES_11:
+            raise ValueError(
+                f"rules: a test venue needs rules version {RULES_11} or later, not {chosen}; "
+                "a simulation or backtest can run older ones"
+            )
         version = library_rules(self.edition, self.rules)
-        if version >= RULES_11:
-            return version
-        if self.rules is None:  # release 0.5.0 first gave a test venue these editions
-            return LIBRARY_RULES
-        raise ValueError(
-            f"rules: a test venue needs rules version {RULES_11} or later, not {version}; "
-            "a simulation or backtest can run older ones"
-        )
+        # Release 0.5.0 first gave a test venue the editions of older rules.
+        return version if version >= RULES_11 else LIBRARY_RULES
 
     def recordings(self) -> list[Recording]:
         """Open the recordings of `replay`. Raises ValueError."""

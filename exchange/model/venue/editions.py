@@ -364,9 +364,9 @@ def edition_under(rules_version: int, wanted: str) -> str:
 
 
 def parse_edition(given: object) -> str:
-    """An edition, also from the number 0.4 or the release v0.4.0. Raises ValueError."""
+    """An edition, also in quotes, or from the number 0.4 or release v0.4.0. Raises ValueError."""
     text = str(given).strip()
-    name = text.lower().removeprefix("v").removesuffix(".0")
+    name = text.strip("\"'").lower().removeprefix("v").removesuffix(".0")
     if name not in EDITIONS:
         raise ValueError(f"{text[:40]!r} is not a known edition; choose {', '.join(EDITIONS)}")
     return name
@@ -380,6 +380,14 @@ def library_edition(given: object) -> str:
         raise ValueError(f"edition: {error}") from None
 
 
+def chosen_rules(given: object) -> int:
+    """The `rules` argument of a simulation, backtest or test venue. Raises ValueError."""
+    try:
+        return parse_rules(given)
+    except ValueError as error:
+        raise ValueError(f"rules: {error}") from None
+
+
 def library_rules(edition: object, rules: object) -> int:
     """The rules version that the arguments `edition` and `rules` of a simulation select.
 
@@ -388,10 +396,7 @@ def library_rules(edition: object, rules: object) -> int:
     name = library_edition(edition)
     if rules is None:
         return LIBRARY_RULES if edition is None else int(default_of(name, "sim_rules"))
-    try:
-        version = parse_rules(rules)
-    except ValueError as error:
-        raise ValueError(f"rules: {error}") from None
+    version = chosen_rules(rules)
     if version >= OLDEST_RULES[name]:
         return version
     which = f"edition {name}" if edition is not None else f"the default edition {name}"

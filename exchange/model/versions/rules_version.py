@@ -137,7 +137,7 @@ def rules_of_release(release: str) -> int:
 
 def parse_rules(given: object) -> int:
     """A rules version from its number or the text of that. Raises ValueError."""
-    text = str(given).strip()
+    text = str(given).strip().strip("\"'")
     known = {str(number): number for number in RULES_VERSIONS}
     if text not in known:
         raise ValueError(f"{text[:40]!r} is not a known rules version; choose {', '.join(known)}")

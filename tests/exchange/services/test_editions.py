@@ -34,7 +34,7 @@ async def edition_of(client):
     return answer.edition, answer.is_named
 
 
-@pytest.mark.parametrize("given", ["0.4", 0.4, " v0.4 ", "0.4.0"])
+@pytest.mark.parametrize("given", ["0.4", 0.4, " v0.4 ", "0.4.0", '"0.4"'])
 def test_ordinary_spellings_name_an_edition(given):
     assert parse_edition(given) == "0.4"
 

@@ -84,6 +84,7 @@ def test_a_named_edition_runs_the_rules_of_its_release(lockstep_venue):
     [
         ({"rules": 14}, "choose 8, 9, 10, 11, 12, 13"),
         ({"rules": 10}, "a test venue needs rules version 11 or later, not 10"),
+        ({"edition": "0.4", "rules": "'9'"}, "a test venue needs rules version 11 or later, not 9"),
         ({"edition": "0.6", "rules": 12}, "edition 0.6 needs rules version 13"),
     ],
 )
