@@ -63,7 +63,8 @@ CHANGES = --since="$(SINCE)" $(if $(MINUTES),--minutes=$(MINUTES) --began=$(shel
 IN_TURNS = @failed=0; \
   for turn in "-n 4 $(addprefix --ignore=,$(HOSTS) $(NAMESPACES) $(DAY))" \
     "-n 2 $(HOSTS) $(NAMESPACES)" "-n 0 $(DAY)"; do \
-    $(BIN)/python -m pytest --dist worksteal $$turn $(1) $(ARGS) || [ $$? = 5 ] || failed=1; \
+    $(BIN)/python -m pytest --dist worksteal $$turn $(1) $(ARGS) || \
+      { [ $$? = 5 ] && echo "This turn had no test to run, which is no fault."; } || failed=1; \
   done; \
   exit $$failed
 
@@ -222,7 +223,7 @@ lint: $(STAMP) ## ruff, mypy --strict, import-linter, Biome, a test for each pro
 	check $(BIN)/buf lint proto; \
 	check $(MAKE) --no-print-directory proto-check; \
 	check $(MAKE) --no-print-directory warnings; \
-	[ -z "$$failed" ] || { echo "make lint: failed: $${failed#, }" >&2; exit 1; }
+	[ -z "$$failed" ] || { echo "make lint: failed: $${failed#, }; make format corrects the layout"; exit 1; }
 
 lint-js: $(STAMP) $(if $(shell command -v npm)$(CI),$(BIOME)) ## lint and format check of the console's JavaScript
 	@[ -x $(BIOME) ] || { echo "make lint-js: left out, there is no npm"; exit 0; }; \

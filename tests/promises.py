@@ -94,7 +94,7 @@ def declared(root):
             if not _page_file(root, promise.page).is_file():
                 raise SystemExit(
                     f"{guard.test_id}: there is no page {promise.page!r}; "
-                    "give a path below docs/, or README.md"
+                    "give a path below docs/ or README.md, without an anchor"
                 )
             guards[promise] += [] if guard.markers & {"skip", "xfail"} else [guard]
     return guards
