@@ -35,6 +35,11 @@ BACKOFF_S_FIRST = 0.02
 BACKOFF_S_MAX = 1.0
 SWITCH_BACKOFF_S_MAX = 0.08
 """Backoff cap during a leader change, which takes tenths of a second; refusals are cheap."""
+ANSWER_SHARE = 0.25
+"""After clear refusals, an attempt needs this share of the backoff before the deadline.
+
+An attempt that the deadline cuts off would turn a clear refusal into an unknown outcome.
+"""
 
 SWITCH_REASONS = frozenset({"NOT_LEADER", "NO_LEASE", "JOINING"})
 AMBIGUOUS_CODES = frozenset({"UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED"})
@@ -103,7 +108,8 @@ class RetryState:
         most = SWITCH_BACKOFF_S_MAX if fault.reason in SWITCH_REASONS else BACKOFF_S_MAX
         backoff_s = min(self._backoff.next_s(), most)
         wait = max(backoff_s * self._chance.uniform(0.5, 1.0), fault.retry_after_s)
-        if now + wait >= self.deadline:
+        answer_s = 0 if self.may_have_taken_effect else ANSWER_SHARE * backoff_s
+        if now + wait + answer_s >= self.deadline:
             raise self.give_up(fault)
         return wait
 

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import random
+from contextlib import suppress
+
 import pytest
 
 from exchange.client import ClientError, OutcomeUnknownError, UnavailableError
@@ -91,3 +94,16 @@ def test_backoff_is_capped_and_honors_retry_after() -> None:
 
 def test_unexpected_status_maps_to_server_fault_error() -> None:
     assert isinstance(error_of(Fault("DATA_LOSS", "DATA_LOSS", "?")), ServerFaultError)
+
+
+@pytest.mark.parametrize("answer_s", [0.01, 0.1])
+def test_a_clear_refusal_stays_clear_up_to_the_deadline(answer_s):
+    """No attempt starts so late that the deadline cuts it off and leaves its outcome unknown."""
+    for seed in range(200):
+        attempts = RetryState("k", deadline=3.0, chance=random.Random(seed))
+        now = answer_s
+        with suppress(UnavailableError):
+            while True:
+                now += attempts.wait_s(STOPPING, now) + answer_s
+                assert now < attempts.deadline
+        assert now > attempts.deadline - 1.25 * BACKOFF_S_MAX
