@@ -52,7 +52,10 @@ def _covering_tests():
     make = ["make", "--keep-going", "--old-file=.venv/.setup-stamp", "--old-file=judges"]
     make += ["ARGS=", "AREA="]  # those of `make mutants` would reach pytest
     outcome = judging.run(TREE, [*make, *CI_TESTS], LOCKSTEP_REACHED=str(path))
-    print(f"{len(outcome.passed)} tests passed; {len(set(outcome.failed))} failed and are left out")
+    log = (TREE / "pytest.log").rename(TREE / "without-faults.log")
+    print(f"{len(outcome.passed)} tests passed. Those that failed are left out; see {log}")
+    for test in sorted(set(outcome.failed)):
+        print(f"    {test}")
     return {
         number: {test: outcome.passed[test] for test in tests if test in outcome.passed}
         for number, tests in judging.read_reached(path).items()
