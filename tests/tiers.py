@@ -164,9 +164,11 @@ def _describe(item):
     return item.nodeid.removeprefix("tests/"), {marker.name for marker in item.iter_markers()}
 
 
-def tiers_of(rules, items):
+def tiers_of(config, items):
     """By item. The table's exceptions do not count if they leave no case of a promise in CI."""
-    tiers = {item: rules.tier_of(*_describe(item)) for item in items}
+    tiers = {item: config.stash[RULES].tier_of(*_describe(item)) for item in items}
+    if any("[" in argument for argument in config.args):
+        return tiers  # the other cases were not collected
     cases = defaultdict(list)
     for item in items:
         if item.get_closest_marker("promise") and tiers[item]:
@@ -192,7 +194,7 @@ def is_selected(item, tier):
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config, items):
-    tiers = tiers_of(config.stash[RULES], items)
+    tiers = tiers_of(config, items)
     selected = []
     left_out = []
     for item in items:

@@ -19,6 +19,7 @@ from chaos.outages.check import Verdict, check
 from chaos.outages.features import FEATURES
 from chaos.outages.generator import features_of, generate
 from chaos.outages.mutants import MUTANTS
+from chaos.outages.result import Finding
 from chaos.outages.schedule import FAILURES, Step, parse
 from chaos.outages.shrink import shrink
 from chaos.outages.validation import validate
@@ -117,9 +118,16 @@ def _coverage_lines(coverage: Mapping[str, int]) -> list[str]:
     return [f"wealth of {count} accounts: {how}" for how, count in counts]
 
 
+def _check_generated(steps: list[Step], options: Options) -> Verdict:
+    """The wealth judge must follow whatever the generator makes, or it compares nothing."""
+    verdict = check(steps, options)
+    unjudged = [Finding("wealth", x) for x in verdict.disturbed.coverage if x.startswith(NO_RULE)]
+    return verdict._replace(findings=verdict.findings + unjudged)
+
+
 def _check_seed(args: argparse.Namespace, seed: int) -> tuple[int, Verdict]:
     steps = generate(seed, _features(args, seed), args.failures)
-    return seed, check(steps, _options(args, seed))
+    return seed, _check_generated(steps, _options(args, seed))
 
 
 def _verdicts(args: argparse.Namespace) -> Iterator[tuple[int, Verdict]]:
@@ -159,19 +167,20 @@ def _search(args: argparse.Namespace) -> bool:
         _say(f"{late} seeds were compared only up to a liquidation that an outage put off")
     for line in _coverage_lines(coverage):
         _say(line)
-    # The judge must follow whatever the generator makes, or it compares nothing.
-    return not failed and not any(how.startswith(NO_RULE) for how in coverage)
+    return not failed
 
 
-def _replay(steps: list[Step], shrink_for: str | None, options: Options) -> bool:
-    verdict = check(steps, options)
-    if shrink_for is not None and verdict.findings:
-        kind = shrink_for or verdict.kinds[0]
+def _replay(steps: list[Step], args: argparse.Namespace) -> bool:
+    options = _options(args, args.seed)
+    run = check if args.seed is None else _check_generated
+    verdict = run(steps, options)
+    if args.shrink is not None and verdict.findings:
+        kind = args.shrink or verdict.kinds[0]
         if kind not in verdict.kinds:
             sys.exit(f"--shrink {kind}: this schedule has only {', '.join(verdict.kinds)}")
         quiet = options._replace(trace=Options().trace)
-        steps = shrink(steps, lambda candidate: kind in check(candidate, quiet).kinds)
-        verdict = check(steps, options)
+        steps = shrink(steps, lambda candidate: kind in run(candidate, quiet).kinds)
+        verdict = run(steps, options)
     _show(steps, verdict)
     return not verdict.findings
 
@@ -208,10 +217,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     if steps is None and args.shrink is not None:
         parser.error("--shrink needs --seed or --replay")
     with mutant.planted() if mutant else nullcontext():
-        if steps is None:
-            has_passed = _search(args)
-        else:
-            has_passed = _replay(steps, args.shrink, _options(args, args.seed))
+        has_passed = _search(args) if steps is None else _replay(steps, args)
     return 0 if has_passed else 1
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from unittest import mock
 
 import pytest
 
@@ -12,7 +13,8 @@ from chaos.outages.features import FEATURES
 from chaos.outages.generator import generate
 from chaos.outages.mutants import WEALTH_MUTANTS
 from chaos.outages.venue import Options
-from chaos.outages.wealth.judge import BOUNDED, EXACT
+from chaos.outages.wealth.judge import BOUNDED, EXACT, NO_RULE
+from chaos.outages.wealth.week import UnknownTerms
 from chaos.seeded_engine import engine_of
 from exchange.engine.build import BUILT_ENGINES
 
@@ -73,3 +75,13 @@ def test_a_failing_seed_prints_the_command_that_replays_it(capsys):
     assert f"--engine {engine_of(7)}" in replay
     assert main(arguments) == 1
     assert f"# {failure.removeprefix('seed 7 ')}" in capsys.readouterr().out.splitlines()
+
+
+@pytest.mark.parametrize("which", ["--seeds=1", "--seed=0"])
+def test_a_generated_week_that_the_judge_cannot_follow_fails(which, capsys):
+    unknown = UnknownTerms("the request `lend`")
+
+    with mock.patch("chaos.outages.wealth.judge.final_ledger", side_effect=unknown):
+        assert main([which, "--features=none", "--failures=none"]) == 1
+
+    assert f"wealth: {NO_RULE}the request `lend`" in capsys.readouterr().out
