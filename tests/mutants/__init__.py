@@ -6,7 +6,7 @@
 3. CI's tests run once with every switch off. Each switch notes which tests reach it, also from
    child processes and from C++.
 4. Each fault is switched on in turn, and those tests run until one fails (`judging.py`). It
-   counts if it fails again alone, and passes without the fault.
+   counts if it fails again alone, and passes without the fault. A hang or a crash is a failure.
 
 A survivor is a gap in the tests, or a fault that changes no behaviour. Only reading tells which.
 `known.toml` has faults that the tests once missed; `--known` checks that they are still found.

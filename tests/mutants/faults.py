@@ -56,6 +56,7 @@ OPERATORS = {
 }
 FUNCTIONS = {"min": "max", "max": "min", "any": "all", "all": "any"}
 LOG_LEVELS = {"debug", "info", "warning", "error", "exception"}
+PATH_NAME = re.compile(r"(?i)path|dir|folder|root")
 
 
 def _changed(node, **fields):
@@ -64,9 +65,22 @@ def _changed(node, **fields):
     return ast.unparse(changed)
 
 
+def _joins_text_or_paths(node):
+    """Another operator would only raise TypeError, which says nothing about the tests."""
+    if isinstance(node.op, ast.Div) and PATH_NAME.search(ast.unparse(node.left)):
+        return True
+    return any(
+        isinstance(side, ast.JoinedStr | ast.List | ast.Tuple)
+        or (isinstance(side, ast.Constant) and isinstance(side.value, str | bytes))
+        for side in (node.left, node.right)
+    )
+
+
 def _python_variants(node, function):
     """Yield each expression of a node that can change, with what it becomes."""
     match node:
+        case ast.BinOp() if _joins_text_or_paths(node):
+            return
         case ast.Compare(ops=[first, *others]) if type(first) in OPERATORS:
             yield node, _changed(node, ops=[OPERATORS[type(first)](), *others])
         case ast.BinOp(op=operator) | ast.BoolOp(op=operator) if type(operator) in OPERATORS:

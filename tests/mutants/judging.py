@@ -7,10 +7,13 @@ import os
 import subprocess
 import sys
 import time
+import uuid
 from collections import defaultdict
+from contextlib import suppress
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
+import psutil
 import pytest
 
 from tests.changes import is_in_area
@@ -19,6 +22,8 @@ CI_TIERS = ("--tier=quick", "--tier=rest", "--tier=required")
 CI_SEED = "--randomly-seed=1"
 FIRST_BATCH = 20
 """Tests in a fault's first run. Each run imports its files, so later ones are larger."""
+HUNG_SECONDS = 30
+"""A test hangs if it takes this much more than four times its time without the fault."""
 
 
 class Outcome(NamedTuple):
@@ -62,19 +67,29 @@ def pytest_configure(config):
         config.pluginmanager.register(Recorder(path))
 
 
+def _end_processes_of(run_id):
+    """A test that was cut off leaves its nodes running, some of them in sessions of their own."""
+    for process in psutil.process_iter(["environ"]):
+        if (process.info["environ"] or {}).get("LOCKSTEP_MUTANTS_RUN") == run_id:
+            with suppress(psutil.NoSuchProcess):
+                process.kill()
+
+
 def run(tree, command, **settings):
     """Run a command that runs pytest. Its output goes to pytest.log in the copy."""
     path = tree / "outcomes.jsonl"
     path.write_text("")
+    run_id = uuid.uuid4().hex
     with (tree / "pytest.log").open("w") as log:
         status = subprocess.call(
             command,
             cwd=tree,
-            env=environment(tree, **settings),
+            env=environment(tree, LOCKSTEP_MUTANTS_RUN=run_id, **settings),
             stdin=subprocess.DEVNULL,
             stdout=log,
             stderr=log,
         )
+    _end_processes_of(run_id)
     reports = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     if status and (not reports or status == pytest.ExitCode.USAGE_ERROR):
         raise SystemExit(f"the tests did not run; see {tree / 'pytest.log'}")
@@ -89,8 +104,10 @@ def run(tree, command, **settings):
 def run_tests(tree, tests, *options, **settings):
     """Run those of the tests that CI runs, up to the first failure. A crash is a failure."""
     (tree / "tests.txt").write_text("\n".join(tests), "utf-8")
-    in_order = ("-n2", "--maxschedchunk=1", "--randomly-dont-reorganize", "--exitfirst")
-    command = [sys.executable, "-m", "pytest", *CI_TIERS, *in_order, *options, "@tests.txt"]
+    workers = (f"-n{min(2, len(tests))}", "--max-worker-restart=0")
+    in_order = ("--maxschedchunk=1", "--randomly-dont-reorganize", "--exitfirst")
+    command = [sys.executable, "-m", "pytest", *CI_TIERS, *workers, *in_order]
+    command += [*options, "@tests.txt"]
     return run(tree, command, **settings)
 
 
@@ -116,26 +133,37 @@ def likeliest_first(fault, seconds):
         file = PurePosixPath(test.partition("::")[0])
         spent[file] += seconds[test] + 0.01
         costs[test] = (1 + spent[file]) / 4 ** sum(is_in_area(file, word) for word in words)
-    return sorted(costs, key=costs.get)
+    return {test: seconds[test] for test in sorted(costs, key=costs.get)}
 
 
-def _is_caused_by(tree, number, test):
+def _hang_limit(seconds):
+    """Options that end a hung worker. pytest-timeout cannot interrupt an endless loop in C++."""
+    limit = HUNG_SECONDS + 4 * seconds
+    return ("-o", f"faulthandler_timeout={limit}", "-o", "faulthandler_exit_on_timeout=true")
+
+
+def _is_caused_by(tree, number, test, limit):
     """Whether a test, run alone, fails with the fault and passes without it."""
-    fails_again = run_tests(tree, [test], LOCKSTEP_MUTANT=str(number)).failed
-    return bool(fails_again) and not run_tests(tree, [test]).failed
+    fails_again = run_tests(tree, [test], *limit, LOCKSTEP_MUTANT=str(number)).failed
+    return bool(fails_again) and not run_tests(tree, [test], *limit).failed
 
 
 def find_failure(tree, number, tests, minutes):
-    """The first of the tests that the fault makes fail, or None; and how many passed."""
+    """The first of the tests that the fault makes fail, or None; and how many passed.
+
+    `tests` has the seconds that each takes without the fault.
+    """
     deadline = time.monotonic() + 60 * minutes
     waiting = list(tests)
     passed = 0
     size = FIRST_BATCH
     while waiting and (left := deadline - time.monotonic()) > 0:
         batch = waiting[:size]
-        outcome = run_tests(tree, batch, f"--minutes={left / 60}", LOCKSTEP_MUTANT=str(number))
+        limit = _hang_limit(max(tests[test] for test in batch))
+        options = (*limit, f"--minutes={left / 60}")
+        outcome = run_tests(tree, batch, *options, LOCKSTEP_MUTANT=str(number))
         passed += len(outcome.passed)
-        if outcome.failed and _is_caused_by(tree, number, outcome.failed[0]):
+        if outcome.failed and _is_caused_by(tree, number, outcome.failed[0], limit):
             return outcome.failed[0], passed
         # A failure ends a run, so the rest of its batch is still to do.
         done = {*outcome.passed, outcome.failed[0]} if outcome.failed else set(batch)

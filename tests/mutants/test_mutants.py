@@ -6,7 +6,9 @@ import os
 import shutil
 import subprocess
 import sys
+from contextlib import suppress
 
+import psutil
 import pytest
 
 from tests.mutants import faults, judging, planting
@@ -23,6 +25,7 @@ def append(log, entry: "é", size: int = 4):
         raise ValueError(f"{size + 1}")
     log.warning("kept %d", size - 1)
     log.flush()
+    return log.folder / entry
 '''
 CPP = """\
 #include <cstdio>
@@ -48,7 +51,6 @@ def test_python_faults_leave_wording_and_declarations_alone(tmp_path):
     assert described(tmp_path, "log.py", PYTHON).keys() == {
         '6: len("é" + entry) > size  ->  False',
         """6: len("é" + entry) > size  ->  len('é' + entry) >= size""",
-        """6: "é" + entry  ->  'é' - entry""",
         "9: log.flush()  ->  None",
     }
 
@@ -82,8 +84,9 @@ def test_a_cpp_fault_acts_only_when_it_is_on_and_notes_its_tests(tmp_path):
     assert output(LOCKSTEP_MUTANT="1") == ""
 
 
-@pytest.mark.slow
-def test_a_fault_is_found_by_a_test_that_reaches_it_or_survives(tmp_path, monkeypatch):
+@pytest.fixture
+def boundary_fault(tmp_path, monkeypatch):
+    """Makes `tmp_path` a checkout in which fault 7 lets `fits(10)` hold."""
     monkeypatch.setenv("PYTEST_PLUGINS", "tests.tiers,tests.deadline")
     found = described(tmp_path, "sizes.py", "def fits(size):\n    return size < 10\n")
     [boundary] = (fault for name, fault in found.items() if "<=" in name)
@@ -92,6 +95,10 @@ def test_a_fault_is_found_by_a_test_that_reaches_it_or_survives(tmp_path, monkey
         (tmp_path / "tests").mkdir(exist_ok=True)
         shutil.copy(ROOT / "tests" / name, tmp_path / "tests")
     shutil.copytree(ROOT / "tests/mutants", tmp_path / "tests/mutants")
+
+
+@pytest.mark.slow
+def test_a_fault_is_found_by_a_test_that_reaches_it_or_survives(tmp_path, boundary_fault):
     (tmp_path / "tests/test_sizes.py").write_text(
         "from sizes import fits\n"
         "def test_other(): pass\n"
@@ -107,8 +114,34 @@ def test_a_fault_is_found_by_a_test_that_reaches_it_or_survives(tmp_path, monkey
 
     assert (len(outcome.passed), outcome.failed) == (3, [broken])
     assert judging.read_reached(reached) == {7: {small, limit}}
-    assert judging.find_failure(tmp_path, 7, [broken, small], minutes=10) == (None, 1)
-    assert judging.find_failure(tmp_path, 7, [small, limit], minutes=10)[0] == limit
+    assert judging.find_failure(tmp_path, 7, {broken: 0, small: 0}, minutes=10) == (None, 1)
+    assert judging.find_failure(tmp_path, 7, {small: 0, limit: 0}, minutes=10)[0] == limit
+
+
+@pytest.mark.slow
+def test_an_endless_loop_in_native_code_is_found_and_leaves_no_process(
+    tmp_path, boundary_fault, monkeypatch
+):
+    monkeypatch.setattr(judging, "HUNG_SECONDS", 3)
+    (tmp_path / "tests/test_hang.py").write_text(
+        "import itertools, subprocess\n"
+        "from sizes import fits\n"
+        "def test_limit():\n"
+        "    if fits(10):\n"
+        "        quiet = {'stdout': subprocess.DEVNULL, 'stderr': subprocess.DEVNULL}\n"
+        "        child = subprocess.Popen(['sleep', '100'], start_new_session=True, **quiet)\n"
+        "        print(child.pid, file=open('children', 'a'), flush=True)\n"
+        "        sum(itertools.repeat(0))\n"
+    )
+    hang = "tests/test_hang.py::test_limit"
+
+    assert judging.find_failure(tmp_path, 7, {hang: 0}, minutes=10) == (hang, 0)
+
+    children = (tmp_path / "children").read_text().split()
+    assert len(children) == 2
+    for child in children:
+        with suppress(psutil.NoSuchProcess):
+            assert psutil.Process(int(child)).status() == psutil.STATUS_ZOMBIE
 
 
 def test_cheap_tests_near_the_fault_come_first():
