@@ -22,6 +22,7 @@ import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+import clearing_books
 import fuzz_log
 import module_lists
 import msgspec
@@ -330,10 +331,36 @@ def record_interfaces(out):
         (out / f"rules-{seed}.msgpack.xz").write_bytes(lzma.compress(log))
 
 
+CLEARED_PERPETUALS = ("hedge_mode", "hedge_lots", "perpetual_books")
+CLEARED_FUNDING = ("equity_guards", "unsettled")
+
+
+def record_clearing(out):
+    """Run the release's tests that use clearing, and keep what it makes of each one's log."""
+    services = Path("tests/exchange/services")
+    tests = [services / "clearing", services / "test_sharded.py"]
+    tests += [services / f"perpetuals/test_{name}.py" for name in CLEARED_PERPETUALS]
+    tests += [services / f"funding/test_{name}.py" for name in CLEARED_FUNDING]
+    options = ["-n4", "-p", "clearing_inputs", "-m", "not (long or conformance or root or bench)"]
+    with tempfile.TemporaryDirectory() as folder:
+        path = os.pathsep.join(map(str, (Path.cwd(), Path(__file__).parent)))
+        settings = {"PYTHONPATH": path, "LOCKSTEP_CLEARING_INPUTS": folder}
+        command = [sys.executable, "-m", "pytest", *options, *tests]
+        subprocess.check_call(command, env=os.environ | settings)
+        write_clearing(out, Path(folder))
+
+
+def write_clearing(out, inputs):
+    logs = sorted(msgspec.msgpack.decode(file.read_bytes()) for file in inputs.iterdir())
+    rows = [(*log, json.dumps(clearing_books.outcome(*log[1:]))) for log in logs]
+    (out / "clearing.msgpack.xz").write_bytes(lzma.compress(msgspec.msgpack.encode(rows)))
+
+
 if __name__ == "__main__":
     target, *shapes = sys.argv[1:]
     Path(target).mkdir(parents=True, exist_ok=True)
     if not shapes:
         record_interfaces(Path(target))
+        record_clearing(Path(target))
     for each in shapes or SHAPES:
         record_venue(Path(target).resolve(), each)
