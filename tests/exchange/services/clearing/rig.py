@@ -18,6 +18,7 @@ from exchange.model.market.fences import EXPIRY_DELAY
 from exchange.model.store.namespaces import CLEARING_DUE
 from exchange.model.versions.rules_version import RULES_12
 from tests.exchange.services.clearing.ledger_checks import check_ledger
+from tests.exchange.services.clearing.saving_checks import check_each_save
 from tests.service_rig import venue
 from tests.shard_rig import ShardedVenue
 from tests.waiting import eventually
@@ -158,6 +159,7 @@ async def open_desk(path, *services, start=venue, **options):
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("exchange.services.clearing.bookkeeper.LINGER_MS", 0)
         patch.setattr("exchange.services.clearing.bookkeeper.MERGED_LINGER_MS", 0)
+        check_each_save(patch)
         async with start(path, "clearing", *services, node=node, **options) as rig:
             desk = Desk(path, rig.admin, rig.client)
             desk.venue = rig
