@@ -22,12 +22,11 @@ from exchange.api.v1 import accounting_service_pb2 as accounting
 from exchange.api.v1 import clearing_service_pb2 as pb
 from exchange.api.v1.party_service_pb2 import Party
 from exchange.model.batches.batch import EventBatch
-from exchange.services.clearing import due_records, shard_limit
+from exchange.services.clearing import agent, shard_limit
 from exchange.services.clearing.accounting import reports
 from exchange.services.clearing.accounts import statements
 from exchange.services.clearing.accounts.client_document import Letterhead, compose
 from exchange.services.clearing.accounts.report import AccountReport
-from exchange.services.clearing.agent import stale_holds
 from exchange.services.clearing.api import listings
 from exchange.services.clearing.books import tables
 from exchange.services.clearing.books.history import HistoryFilter
@@ -62,15 +61,19 @@ def _without_wording(value):
 
 
 def _for_the_engine(books):
-    due = due_records.due_records(books)
+    work = agent._work(books)  # noqa: SLF001 - the release has no public name for it
+    due = work.records
     return {
         "commands": sorted(books.effects.values(), key=lambda command: command.number),
         "due": {" ".join(name): value for name, value in due.common.items()},
         "payments": due.payments,
         "payoffs": due.payoffs,
         "limits": [shard_limit.limit_ns(books, one, set()) for one in books.shards.values()],
-        "holds": sorted(stale_holds(books)),
-        "debts": debt_alarms(books),
+        "sendable": [key for key, _ in work.effects],
+        "holds": sorted(work.holds),
+        "alarms": work.alarms | debt_alarms(books),
+        "next due": work.due_ns,
+        "progress": work.progress,
         "waits": sorted(books.price_waits),
     }
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import lzma
 from functools import cache
+from itertools import chain
 from pathlib import Path
 
 import msgspec
@@ -31,4 +32,13 @@ def test_a_recorded_log_gives_the_released_books(release, part):
     assert len(logs) > 20
     for name, shards, pages, released in logs:
         changes = list(differences(json.loads(released), outcome(shards, pages), name))
+        assert not changes, "\n".join(changes)
+
+
+@pytest.mark.parametrize("part", range(2))
+def test_the_books_do_not_depend_on_the_paging(part):
+    """In a long page, the trades that follow each other take a faster path."""
+    for name, shards, pages, released in recorded("0.5.0")[part::PARTS]:
+        stored = outcome(shards, [list(chain(*pages))])["stored"]
+        changes = list(differences(json.loads(released)["stored"], stored, name))
         assert not changes, "\n".join(changes)

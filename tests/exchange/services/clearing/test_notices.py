@@ -10,7 +10,9 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 from aiosmtpd.smtp import SMTP, AuthResult
 
+from exchange.errors import OperatorFault
 from tests.exchange.services.clearing.rig import open_desk
+from tests.service_rig import venue
 from tests.waiting import eventually
 
 PASSWORD = "Grüße-2030"
@@ -66,3 +68,25 @@ async def test_a_password_beyond_ascii_and_a_correction_that_is_taken_back(tmp_p
             await eventually(lambda: len(hooks) == 4 and mails)
             assert list(hooks.values()) == ["100", "99", "100", "99"]
             assert "failed" not in alarms
+
+
+MAIL = {"member": "bob", "email": "bob@example.com"}
+HOOK = {"member": "bob", "webhook": "http://127.0.0.1:9/hook"}
+SERVER = {"host": "127.0.0.1", "sender": "venue@example.com"}
+
+
+@pytest.mark.parametrize(
+    ("settings", "problem"),
+    [
+        ({"notify": [{"member": "bob"}]}, "needs email, or webhook and secret_file"),
+        ({"notify": [HOOK]}, "needs email, or webhook and secret_file"),
+        ({"notify": [MAIL | {"secret_file": "key"}]}, "needs email, or webhook and secret_file"),
+        ({"notify": [MAIL], "smtp": {"host": "127.0.0.1"}}, "needs clearing.smtp.host and sender"),
+        ({"smtp": SERVER | {"host": "mail.invalid", "security": "none"}}, "starttls or tls"),
+        ({"font_dirs": ["absent"]}, "absent is not a folder"),
+    ],
+)
+async def test_settings_that_cannot_work_stop_the_start(tmp_path, settings, problem):
+    with pytest.raises(OperatorFault, match=problem):
+        async with venue(tmp_path, "clearing", config={"clearing": settings}, demo=False):
+            pass

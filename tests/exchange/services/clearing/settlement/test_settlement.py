@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from exchange.api.v1.risk_service_pb2 import AccountLimits
-from tests.exchange.services.clearing.rig import confirmation, status_advice
+from exchange.client.messages import FeeSchedule
+from tests.exchange.services.clearing.rig import confirmation, january, status_advice
 from tests.service_rig import refusal
 
 
@@ -148,3 +149,20 @@ async def test_the_rounding_of_an_instruction_is_booked(desk):
     await desk.go(11)
     await desk.do("SubmitDepositoryMessage", content=confirmation(1, 1, -1, symbol="FINE"))
     assert await desk.entries("rounding") == ["rounding 0.004", "depository -0.004"]
+
+
+async def test_shares_and_a_bond_that_are_read_in_one_page_are_netted_alike(desk):
+    await desk.admin.set_fee_schedule(FeeSchedule(maker_ppm=1000, taker_ppm=2000))
+    await desk.bond(january(11).replace(month=7))  # a coupon date is the settlement date
+    for symbol in ("ABC", "BND"):
+        await desk.admin.set_price_protection(symbol, 0)
+    await desk.venue.stop("clearing")
+    for trade in ("alice bob 10 ABC 100", "mm1 mm2 1 BND 99", "alice bob 5 ABC 102"):
+        await desk.trade(trade)
+
+    await desk.venue.restart("clearing")
+
+    assert await desk.obligations(symbol="ABC") == ["alice ABC 15 -1510", "bob ABC -15 1510"]
+    assert await desk.balances("alice", "settled") == {"USD": "-3.02"}
+    assert await desk.balances("bob", "settled") == {"USD": "-1.51"}
+    assert len(await desk.rows("ListClearedTrades", member="alice")) == 2
