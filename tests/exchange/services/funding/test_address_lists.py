@@ -336,3 +336,48 @@ async def test_staff_are_warned_of_payments_that_concern_a_listed_address(sim):
     assert not any(
         x.address_warning for x in (await sim.call("ListWithdrawals", ANNS_KEY)).payments
     )
+
+
+async def test_a_withdrawal_to_a_listed_address_is_refused_or_reviewed(sim):
+    sim.terms("USD", auto_limit="100")
+    await load(sim, 1, 2)
+    await address_of(sim, "bob")
+    made = await sim.withdraw(1, address=address(1))
+    assert (made.state, made.address_warning) == ("review", "")
+    assert "alice/bob" in (await sim.review(made.id, "approve")).address_warning
+    sim.services.requests.clear()
+    fields = ANN | {"asset": "USD", "address": address(2)}
+    for request in (sim.withdraw(1, **fields), sim.summary("AddWithdrawalAddress", **fields)):
+        with refuses("an address of the venue itself"):
+            await request
+    assert not sim.services.requests
+
+
+async def test_an_import_during_the_check_of_the_code_still_refuses_a_withdrawal(sim):
+    sim.services.call = lambda _: load(sim, 1)
+    with refuses("an address of the venue itself"):
+        await sim.withdraw(1, address=address(1))
+
+
+async def test_one_address_serves_all_until_a_list_is_imported(sim):
+    sim.terms("ETH", deposit_address=address(99))
+    assert (await address_of(sim, "ann"), await counts(sim)) == (99, {})
+    made = await sim.call("CreateDeposit", ANNS_KEY, asset="ETH", amount="1", **ANN)
+    assert not made.payment.address
+    await load(sim, 1)
+    assert "ETH has 1." in sim.alarms["deposit-addresses"]
+    assert await address_of(sim, "ann") == 1
+
+
+async def test_retired_addresses_stay_retired_after_a_restart_with_the_clock_set_back(sim):
+    await load(sim, 1, 2, 3, 4)
+    for number in (5, 6):
+        await hold(sim)
+        sim.clock.advance(-400)
+        assert await load(sim, number) == (1, 4 if number == 5 else 1)
+    for old, end in (([1, 2, 3], "3"), ([1, 2, 3, 4], "3; \\.\\.\\.")):
+        with refuses(f"no. 3, 0x0+{end}\\) are from an import that was retired"):
+            await load(sim, *old, 9)
+    sim.put(ns.ROLLBACKS, "clearing", b"")
+    await sim.restart()
+    assert (await counts(sim), sim.ctx.notices) == ({"ETH": (0, 0, 6)}, [])

@@ -91,3 +91,14 @@ async def test_a_new_address_is_shown_but_not_logged(sim, others, memo, shown, w
     assert await details(sim) == {"1": {"Network": "bank transfer", "To": shown}}
     await sim.call("ErasePaymentDetails", **ANN)
     assert await details(sim) == {}
+
+
+async def test_an_approver_is_warned_of_an_invalid_or_listed_address(sim):
+    listed = "0x" + "ab" * 20
+    await sim.call("ImportDepositAddresses", network="ETH", addresses=[listed], fresh=True)
+    for network in ("ETH", "TRX"):
+        key = await sim.withdrawal("sending", network=network, address=listed)
+        await propose(sim, key, network, **TEXTS)
+    shown = await details(sim)
+    assert shown["ETH"]["Warning"].endswith("do not pay it")
+    assert "Tron needs" in shown["TRX"]["Warning"]

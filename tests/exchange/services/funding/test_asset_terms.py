@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from exchange.api.v1 import funding_service_pb2 as pb
 from exchange.model.store.namespaces import ASSETS, MARKS
 from exchange.rpc.catalogue import request_for
 from exchange.services.funding import service, servicer
-from exchange.services.funding.asset_terms import checked_line, checked_terms
+from exchange.services.funding.asset_terms import checked_line, checked_terms, untraded_warning
 from exchange.services.funding.config import Config, CustodianConfig, NetworkConfig
 from tests.exchange.services.funding.fakes import units
 from tests.exchange.services.funding.simulation import ANNS_KEY, refuses
@@ -208,3 +210,16 @@ async def test_the_doctor_names_each_risky_setting(sim):
     for asset in ("BTC", "USD"):
         sim.put(ASSETS, asset, None)
     assert problems(sandbox=False, custodians=()) == []
+
+
+async def test_a_warning_suggests_up_to_two_traded_assets(sim, monkeypatch):
+    pairs = [("USD", ""), ("USDC", "BTC"), ("USDT1", "ETH")]
+    listed = [SimpleNamespace(currency=quote, base_asset=base) for quote, base in pairs]
+    monkeypatch.setattr(sim.add_shard("east").directory, "instruments", lambda: listed)
+    assert [untraded_warning(sim.ctx, asset) for asset in ("USD", "BTC", "XYZ", "USDT")] == [
+        "",
+        "",
+        "no instrument trades XYZ",
+        "no instrument trades USDT; did you mean USDT1 or USD?",
+    ]
+    assert not await sim.summary("SetFundingAsset", terms={"asset": "ETH"})

@@ -186,3 +186,18 @@ async def test_a_wrong_deposit_address_raises_an_alarm_and_is_not_shown(sim):
     sim.wallet.deposit_address = DepositAddress("wallet", "7")
     shown = await sim.call("GetDepositAddress", asset="BTC", **ANN)
     assert (shown.address, shown.memo, shown.network, sim.alarms) == ("wallet", "7", "BTC", {})
+
+
+async def test_a_deposit_in_review_fails_with_its_confirmations(sim):
+    sim.terms("BTC", deposit_min="11")
+    await sim.incoming("tx", "10")
+    failed = await sim.incoming("tx", "10", status="failed", confirmations=2)
+    assert (failed.state, failed.confirmations) == ("failed", 2)
+    assert await sim.incoming("tx", "10", status="failed") == failed
+
+
+@pytest.mark.parametrize("address", ["", "DE89370400440532013001"])
+async def test_an_empty_or_mistyped_deposit_address_is_not_shown(sim, address):
+    sim.wallet.deposit_address = DepositAddress(address)
+    with refuses("no deposit address"):
+        await sim.call("GetDepositAddress", asset="BTC", **ANN)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
@@ -17,6 +18,8 @@ from exchange.model.units import DAY_NS, NS_PER_S
 from exchange.rpc.access.credential_rule import CredentialChange
 from exchange.rpc.catalogue import request_for
 from exchange.services.funding import customer_requests
+from exchange.services.funding.custodian_clients import SandboxCustodian
+from exchange.services.funding.removal_and_erasure import unique_prefix
 from tests.exchange.services.funding.fakes import error, units
 from tests.exchange.services.funding.rig import ANN
 from tests.exchange.services.funding.simulation import (
@@ -374,3 +377,52 @@ async def test_a_customer_cancels_only_an_own_payment_that_has_not_left(sim):
         canceled = (await sim.call("CancelWithdrawal", ANNS_KEY, id=key, **ANN)).payment
         assert (canceled.state, canceled.note, canceled.handler) == ("canceled", "", "")
         assert sim.cash() == "990"
+
+
+async def test_two_concurrent_requests_with_one_id_make_one_withdrawal(sim):
+    async def retry_during_the_check(_request):
+        del sim.services.call
+        await sim.review((await sim.withdraw(10, request_id="rent")).id, "approve")
+
+    sim.services.call = retry_during_the_check
+    assert (await sim.withdraw(10, request_id="rent")).state == "approved"
+    assert sim.cash() == "990"
+
+
+async def test_the_sandbox_credits_a_deposit_at_once(sim):
+    sim.payouts.custodians["sandbox"] = SandboxCustodian()
+    sim.terms("USD", custodian="sandbox")
+    made = await announce(sim, "5")
+    assert (made.state, made.address, sim.cash()) == ("completed", "", "1005")
+
+
+async def test_a_sub_account_makes_no_payments(sim):
+    sim.put(ns.SUB_ACCOUNTS, "alice/ann", ["ann.bot"])
+    parts = list(sim.home.directory.parts())
+    added = replace(parts[0], accounts=[replace(ACCOUNTS[1], account_id=5, name="ann.bot")])
+    sim.home.directory.restore([*parts, added])
+    with refuses("ann.bot is a sub-account; use the main account, ann"):
+        await announce(sim, "5", account="ann.bot")
+
+
+async def test_a_request_sees_terms_that_were_just_logged(sim):
+    terms = sim.terms("USD")
+    sim.home.write(ns.ASSETS, "USD", msgspec.json.encode(replace(terms, deposits_paused=True)))
+    with refuses("are paused"):
+        await announce(sim, "5")
+
+
+async def test_an_address_is_checked_before_it_is_listed_and_removed_alone(sim):
+    with refuses("fails its IBAN checksum"):
+        await sim.call("AddWithdrawalAddress", **HOME | {"address": "DE89370400440532013001"})
+    for name in ("home", "work"):
+        added = await sim.call("AddWithdrawalAddress", **HOME | {"address": name})
+    await sim.call("RemoveWithdrawalAddress", id=added.address.id, **ANN)
+    listed = await sim.call("ListWithdrawalAddresses", **ANN)
+    assert [row.address for row in listed.addresses] == ["home"]
+    assert (sim.ctx.notices, sim.store.purges) == ([], 0)
+
+
+def test_the_log_gets_the_shortest_unique_prefix_of_an_address_id():
+    ids = ["abc", "abd", "axy", "bcd"]
+    assert [unique_prefix(key, ids) for key in ids] == ["abc", "abd", "ax", "b"]

@@ -4,18 +4,22 @@ from __future__ import annotations
 
 from functools import partial
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
+from exchange.client import ClientError
 from exchange.client.feeds.events import Position
 from exchange.model.money.payments import FUNDING_OPERATOR
 from exchange.model.money.risk_event import CashAdjusted
 from exchange.model.store import namespaces as ns
 from exchange.model.store.histories import Fork
+from exchange.model.store.record_store import RecordChanged, StoredRecord
 from exchange.services.funding.log_replay import forget_lost
 from exchange.services.funding.payment import RECOVERED, digest, save
+from exchange.services.funding.schema import ADDRESSES
 from exchange.services.runtime.state.rewinding import OtherLog, Rewind
-from tests.exchange.services.funding.fakes import FakeStore, units
+from tests.exchange.services.funding.fakes import FakeStore, error, units
 from tests.exchange.services.funding.rig import ANN
 from tests.exchange.services.funding.simulation import refuses
 
@@ -207,3 +211,64 @@ async def test_unreadable_terms_are_paused_once_they_are_repaired(sim):
         await sim.withdraw(1)
     await sim.call("SetFundingAsset", terms=BANK)
     await sim.withdraw(1)
+
+
+async def test_a_reversal_whose_entry_was_lost_stops_its_account_again(sim):
+    key = await sim.deposit("completed")
+    await sim.settle(key, "reversed")
+    await sim.release("alice/ann")
+    await sim.incoming("other", "1")
+    assert sim.keys(ns.ACCOUNT_STOPS) == []
+    await sim.store.write(partial(save, payment=replace(await sim.get(key), posted="")))
+    await sim.turn("keep_booking")
+    assert sim.keys(ns.ACCOUNT_STOPS) == ["alice/ann"]
+
+
+async def test_a_fork_deletes_the_allow_list_of_a_lost_account(sim):
+    await sim.store.execute(ADDRESSES.insert().values(id="1", owner="alice/gone"))
+    sim.put(ns.ROLLBACKS, "clearing", b"")
+    await sim.turn(WATCH)
+    assert not await sim.store.rows(ADDRESSES.select())
+
+
+async def test_a_retried_write_repeats_no_older_step(sim):
+    key = await sim.withdrawal("review")
+    older = sim.records.get(ns.POSTINGS, "payments")
+    await sim.review(key, "approve")
+    record = StoredRecord(older.version, 0, ns.POSTINGS, "payments", older.value, "", "")
+    sim.home.append(RecordChanged(0, record))
+    sim.put(ns.MARKS, "payments", older.value)
+    await sim.books.catch_up()
+    assert await sim.state(key) == "approved"
+
+
+async def test_a_pause_is_retried_only_if_the_terms_have_changed(sim):
+    terms, put = sim.terms("BTC"), sim.home.put_record
+
+    async def change_first(*record, **options):
+        del sim.home.put_record
+        sim.home.write(ns.ASSETS, "BTC", msgspec.json.encode(replace(terms, auto_limit=7)))
+        return await put(*record, **options)
+
+    sim.put(ns.ROLLBACKS, "clearing", b"")
+    sim.home.failures[ns.ASSETS] = error("UNAVAILABLE")
+    with pytest.raises(ClientError):
+        await sim.payouts.pause.enforce()
+    sim.home.failures.clear()
+    sim.home.put_record = change_first
+    await sim.payouts.pause.enforce()
+    expected = replace(terms, auto_limit=7, withdrawals_paused=True)
+    assert sim.records.decoded(ns.ASSETS, "BTC", type(terms)) == expected
+
+
+async def test_a_payout_that_was_never_sent_pauses_again_only_a_reopened_asset(sim):
+    report = partial(sim.payouts.pause.on_unsent_payout, "vault")
+    sim.home.write(ns.ROLLBACKS, "clearing", b"")
+    await report("W1", "USD")
+    await sim.call("SetFundingAsset", terms=BANK)
+    for key, asset in (("W2", "BTC"), ("W3", ""), ("W4", "USD")):
+        await report(key, asset)
+    assert sim.keys(ns.ROLLBACKS) == ["clearing", "funding/W4"]
+    await sim.call("SetFundingAsset", terms=BANK)
+    await report("W4", "USD")
+    assert sim.payouts.pause.is_open("USD")

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import hashlib
+
 import pytest
 
 from exchange.client import ClientError
 from exchange.model.store import namespaces as ns
 from exchange.services.funding import payment_books
-from exchange.services.funding.payment import Payment
+from exchange.services.funding.payment import Payment, digest, payment_id
 from exchange.services.runtime.lookups import timestamp
 from tests.exchange.services.funding.fakes import error
 from tests.exchange.services.funding.rig import ANN
@@ -182,3 +184,48 @@ async def test_a_notice_is_sent_once_after_an_outage_of_the_identity_service(sim
     assert (sent.subject, sent.account) == ("New withdrawal address for USD", "ann")
     assert not await notices(sim)
     assert await sim.turn("send_notices") == 1
+
+
+async def test_the_smallest_amounts_are_booked_under_their_own_kind(sim):
+    least = "0.000000000000000001"
+    deposit = await sim.deposit("completed", least)
+    await sim.settle(await sim.withdrawal("sending", least), "failed")
+    await sim.settle(deposit, "reversed")
+    kinds = [reason.split()[0] for reason in sim.home.bookings.values()]
+    assert kinds == ["deposit", "withdrawal", "refund", "reversal"]
+    uncredited = sim.draft("deposit", "completed", least)
+    assert uncredited.message(for_staff=False).state == "pending"
+
+
+def test_a_payments_id_is_its_initial_and_24_digits_of_a_hash_of_its_cause():
+    sha256 = hashlib.sha256(b'["alice/ann", "rent"]').hexdigest()
+    assert payment_id("withdrawal", "alice/ann", "rent") == "W" + sha256[:24]
+
+
+async def test_the_log_has_a_hash_of_only_a_deposits_reference(sim):
+    entries = [
+        sim.draft(kind, "completed", reference="tx").entry for kind in ("deposit", "withdrawal")
+    ]
+    assert [entry.reference_key for entry in entries] == [digest("tx"), ""]
+
+
+async def test_an_erasure_among_other_events_purges_the_store(sim):
+    sim.put(ns.REMOVALS, "newest", {"owner": "alice/bob", "prefix": "a"})
+    await sim.call("ErasePaymentDetails", **ANN)
+    assert sim.store.purges == 1
+
+
+async def test_an_idle_stores_position_is_saved_only_when_far_behind_and_after_10_s(
+    sim, monkeypatch
+):
+    async def is_saved_after(events, seconds):
+        sim.clock.advance(seconds)
+        for _ in range(events):
+            sim.put(ns.MARKS, "other", b"")
+        await sim.books.catch_up()
+        return sim.store.position.seq == len(sim.home.log)
+
+    monkeypatch.setattr(payment_books, "STEP_EVENTS", 3)
+    await sim.deposit("pending")
+    steps = ((2, 11), (1, 0), (3, 10), (1, 1))
+    assert [await is_saved_after(*step) for step in steps] == [False, True, False, True]

@@ -272,3 +272,30 @@ async def test_a_balance_sheet_serves_for_a_second_and_only_for_earlier_approval
     assert await sheets_after(later) == 3
     sim.clock.ns -= 10  # After the clock is set back, the sheet's age is unknown.
     assert await sheets_after(later) == 4
+
+
+async def test_a_second_reversal_renews_an_accounts_stop_and_a_repeat_does_not(sim):
+    first, second = sim.draft("deposit", "reversed"), sim.draft("deposit", "reversed")
+    versions = []
+    for deposit in (first, first, second):
+        await payout_stops.stop_account(sim.ctx, deposit)
+        (stop,) = await sim.stops()
+        assert stop.reason == f"deposit {deposit.id} was reversed"
+        versions.append(stop.version)
+    assert versions[0] == versions[1] < versions[2]
+
+
+async def test_a_stop_follows_a_customer_who_is_ported_meanwhile(sim):
+    sim.home.write(ns.PORTED_TO, "alice/ann", b'"venue/ann"')
+    await payout_stops.stop_account(sim.ctx, sim.draft("deposit", "reversed"))
+    assert sim.keys(ns.ACCOUNT_STOPS) == ["alice/ann", "venue/ann"]
+
+
+async def test_a_deficit_that_grew_unseen_needs_a_limit_or_a_new_release(sim):
+    await assess(sim, -10)
+    (seen,) = await sim.stops()
+    await assess(sim, -11)
+    with refuses("USD has a newer stop"):
+        await sim.release("USD", version=seen.version)
+    await sim.release("USD")
+    assert await assess(sim, -11) == Deficit(units(11), is_accepted=True)

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import replace
 
+from exchange.model.enums import InstrumentStatus
 from exchange.model.money.payments import Shortfall
 from exchange.model.store import namespaces as ns
 from exchange.model.store.shard_moves import MoveDrift, TransferTotal
@@ -268,3 +271,78 @@ async def test_nothing_is_paid_while_a_shard_has_received_more_than_was_sent(sim
     east.is_stale = True
     with refuses("shard east is down"):
         await claim()
+
+
+async def test_a_removal_cancels_an_instruction_that_never_arrived(sim):
+    added = await sim.call("AddWithdrawalAddress", asset="BTC", address="home", **ANN)
+    key = await sim.withdrawal("sending", asset="BTC")
+    await sim.call("RemoveWithdrawalAddress", id=added.address.id, **ANN)
+    await sim.turn("keep_sending")
+    assert sim.wallet.verbs == ["status", "cancel"]
+    assert (await sim.get(key)).note == "its address was removed from the allow-list"
+
+
+async def test_a_stop_under_a_customers_later_name_cancels_the_instruction(sim):
+    await sim.withdrawal("sending", asset="BTC")
+    sim.put(ns.PORTED_TO, "alice/ann", "venue/ann")
+    sim.put(ns.ACCOUNT_STOPS, "venue/ann", b"D1")
+    await sim.turn("keep_sending")
+    assert sim.wallet.verbs == ["cancel"]
+
+
+async def test_a_claim_yields_to_a_later_step_in_the_log(sim):
+    key = await sim.withdrawal("approved")
+    canceled = replace(await sim.get(key), state="canceled")
+    sim.put(ns.POSTINGS, "payments", [canceled.entry])
+    with refuses("in state canceled: the log had a later step"):
+        await sim.review(key, "claim")
+    assert sim.cash() == "1000"
+
+
+async def test_a_hand_over_during_a_look_up_is_no_sign_of_a_rollback(sim):
+    key, look_up = await sim.withdrawal("approved", asset="BTC"), sim.wallet.withdrawal
+
+    async def pay_first(verb, payment):
+        del sim.wallet.withdrawal
+        await sim.turn("keep_sending")
+        return await look_up(verb, payment)
+
+    sim.wallet.withdrawal = pay_first
+    with refuses("can no longer be canceled"):
+        await sim.call("CancelWithdrawal", id=key)
+    assert (sim.keys(ns.ROLLBACKS), sim.cash("BTC")) == ([], "990")
+
+
+async def test_an_automatic_payout_is_tested_for_solvency(sim):
+    sim.configure(check_solvency=True)
+    for equity, state in ((0, "completed"), (-1, "approved")):
+        sim.services.equity["BTC"] = equity
+        key = await sim.withdrawal("approved", asset="BTC")
+        await sim.turn("keep_sending")
+        assert await sim.state(key) == state
+
+
+async def test_nothing_is_paid_while_a_symbol_is_on_two_shards(sim, monkeypatch):
+    def lists(shard, status):
+        listed = [SimpleNamespace(symbol="ABC", status=status)]
+        monkeypatch.setattr(shard.directory, "instruments", lambda: listed)
+
+    key, east = await sim.withdrawal("approved"), sim.add_shard("east")
+    for shard in sim.shards:
+        lists(shard, InstrumentStatus.ACTIVE)
+    with refuses("difference between its shards"):
+        await sim.review(key, "claim")
+    lists(east, InstrumentStatus.MOVED)
+    await sim.review(key, "claim")
+
+
+async def test_a_stale_copy_of_the_sending_shard_stops_nothing(sim):
+    key, east, ask = await sim.withdrawal("approved"), sim.add_shard("east"), sim.home.portfolios
+
+    async def transfer_meanwhile(*args, **options):
+        east.write(ns.SENT, "home/alice/ann/BTC", b'{"amount":"5"}')
+        sim.put(ns.RECEIVED, "east/alice/ann/BTC", TransferTotal("5"))
+        return await ask(*args, **options)
+
+    sim.home.portfolios = transfer_meanwhile
+    assert (await sim.review(key, "claim")).state == "sending"

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
 from exchange.api.v1.risk_service_pb2 import Portfolio
 from exchange.client import UnavailableError
 from exchange.model.money.payments import Shortfall
 from exchange.model.store import namespaces as ns
-from exchange.services.funding.payment import digest
+from exchange.services.funding.house_withdrawals import leaving_equity
+from exchange.services.funding.payment import digest, save
 from tests.exchange.services.funding.fakes import error, units
 from tests.exchange.services.funding.simulation import HOUSE, RITA, ROOT, refuses
 
@@ -239,3 +242,11 @@ async def test_clearing_is_asked_again_a_minute_after_it_gave_no_balance_sheet(s
     sim.put(ns.CLEARING_RULES, "rules", None)  # Without a ledger, no equity is needed.
     sim.services.equity.clear()
     await sim.review(second, "approve")
+
+
+async def test_the_venues_paid_withdrawal_counts_against_equity_until_it_is_posted(sim):
+    paid = sim.draft("withdrawal", "completed", booked=units(-10), **HOUSE)
+    await sim.store.write(partial(save, payment=paid))
+    assert await leaving_equity(sim.books, "USD", []) == units(10)
+    await sim.turn("keep_booking")
+    assert await leaving_equity(sim.books, "USD", []) == 0

@@ -225,3 +225,21 @@ async def test_only_data_nodes_that_answer_count_as_running(sim):
     del sim.nodes[0]
     await sim.turn(WATCH)
     assert restart_detection.logged_nodes(sim.ctx) == {b"1", b"3"}
+
+
+async def test_a_custodian_is_asked_although_a_manual_withdrawal_is_in_doubt_too(sim):
+    await sim.withdrawal("review")
+    await sim.withdrawal("review", asset="BTC")
+    await sim.restart(whole_venue=True)
+    await sim.turn("keep_sending")
+    assert sim.wallet.verbs == ["status"]
+
+
+async def test_a_difference_that_is_gone_leaves_the_stops_reason(sim):
+    await reconcile(sim, 100)
+    await sim.restart(whole_venue=True)
+    await sim.turn(WATCH)
+    for balance in (101, 100):
+        await reconcile(sim, balance)
+        (stop,) = await sim.stops(target="BTC:start")
+        assert ("differs by 1 BTC" in stop.reason) == (balance == 101)

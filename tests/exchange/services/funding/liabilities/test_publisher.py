@@ -12,6 +12,7 @@ from exchange.model.store import namespaces as ns
 from exchange.model.store.shard_moves import SymbolMove
 from exchange.services.funding.liabilities import publisher
 from exchange.services.funding.liabilities.sum_tree import verify
+from exchange.services.funding.schema import LEAVES
 from tests.exchange.services.funding.fakes import FakeStore, error, units
 from tests.exchange.services.funding.rig import ANN
 from tests.exchange.services.funding.simulation import ACCOUNTS, HOUSE, MEMBERS, refuses
@@ -135,3 +136,13 @@ async def test_a_proof_with_a_repeated_leaf_or_a_cut_node_is_invalid(sim):
     for proof, problem in ((repeated, "twice"), (cut, "63 bytes"), (larger, "not part of")):
         with pytest.raises(ValueError, match=problem):
             verify(proof, key)
+
+
+async def test_leaves_are_ordered_by_their_random_salts_and_not_by_owner(sim):
+    for owner in NAMES.values():
+        sim.home.cash[owner, "USD"] = 1
+    await publish(sim)
+    rows = await sim.store.rows(LEAVES.select().filter_by(asset="USD").order_by("position"))
+    salts = [row.salt for row in rows]
+    assert (salts, {len(salt) for salt in salts}) == (sorted(salts), {32})
+    assert sorted(row.units for row in rows) == ["0"] * 3 + ["1"] * 3

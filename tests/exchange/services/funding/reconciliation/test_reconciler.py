@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 from msgspec.structs import replace
 
 from exchange.api.v1.accounting_service_pb2 import ListJournalLinesResponse
-from exchange.client import InvalidRequestError
+from exchange.client import ClientError, InvalidRequestError
 from exchange.model.money.payments import Shortfall
 from exchange.model.store import namespaces as ns
 from exchange.services.funding import payout_stops
-from exchange.services.funding.payment import BOOKED_LATE
+from exchange.services.funding.custodian_clients import CustodyUnavailable
+from exchange.services.funding.payment import BOOKED_LATE, save
 from exchange.services.funding.reconciliation import in_flight, reconciler
 from tests.exchange.services.funding.fakes import error, units
 from tests.exchange.services.funding.simulation import refuses, withdrawal_id
@@ -18,6 +21,7 @@ from tests.exchange.services.funding.simulation import refuses, withdrawal_id
 KEY, DAY = "USD/manual/statement", "2027-01-31"
 SHORT = Shortfall(units(15), DAY, stated="85")
 ACCEPTED = replace(SHORT, is_accepted=True)
+LEAST = "0.000000000000000001"
 MATCH = "a statement of 100 against books of 100 (matched)"
 
 
@@ -442,3 +446,51 @@ async def test_runs_are_300_s_apart_and_60_s_at_first_or_during_a_shortfall(sim)
     assert [await runs_after(x) for x in (0, 59, 1, 299, 1)] == [False, False, True, False, True]
     sim.put(ns.SHORTFALLS, KEY, SHORT)
     assert [await runs_after(x) for x in (59, 1)] == [False, True]
+
+
+async def test_equity_covers_unassigned_money_beside_an_asset_that_has_none(sim):
+    sim.services.custody["USD", "unassigned"] = sim.services.equity["USD"] = LEAST
+    statement = [{"asset": "BTC", "balance": "100", "date": DAY}, {"asset": "USD", "balance": "99"}]
+    *_, row = (await sim.call("ReconcileCustody", statement=statement)).results
+    assert (row.asset, row.custodian, row.result) == ("USD", "unassigned", "explained")
+    assert payout_stops.shortfall(sim.records, KEY).date == "2027-02-01"
+    sim.services.equity.clear()
+    await state(sim, 100)
+    assert "USD/unassigned/custodian" in sim.keys(ns.SHORTFALLS)
+
+
+async def test_a_live_balance_is_exact_even_without_a_ledger_account(sim):
+    sim.services.custody.clear()
+    assert [(await ask(sim, x)).result for x in (0, LEAST)] == ["matched", "surplus"]
+
+
+async def test_a_run_first_posts_the_payments_that_the_ledger_lacks(sim):
+    await sim.store.write(partial(save, payment=sim.draft("deposit", "review")))
+    await state(sim, 100)
+    assert not await sim.books.where(is_unposted=True)
+
+
+async def test_a_withdrawal_may_be_paid_if_its_custodian_does_not_say(sim):
+    async def fail(*_):
+        raise CustodyUnavailable("vault", "HTTP 503")
+
+    await sim.withdrawal("sending", 5, "BTC")
+    sim.wallet.withdrawal = fail
+    assert (await ask(sim, 95)).result == "explained"
+
+
+async def test_fees_are_posted_again_after_a_write_whose_outcome_is_unknown(sim):
+    await ask(sim, 100)
+    version = sim.records.version(ns.POSTINGS, "costs")
+    sim.wallet.costs, sim.home.failures[ns.POSTINGS] = 1, error("UNAVAILABLE")
+    with pytest.raises(ClientError):
+        await ask(sim, 100)
+    sim.wallet.costs, sim.home.failures = 0, {}
+    await ask(sim, 100)
+    assert sim.records.version(ns.POSTINGS, "costs") > version
+
+
+async def test_a_result_keeps_each_of_its_notes(sim):
+    sim.wallet.is_down = True
+    sim.put(ns.SHORTFALLS, "BTC/vault/statement", SHORT)
+    assert "HTTP 503; another statement" in (await state(sim, 100, asset="BTC")).note

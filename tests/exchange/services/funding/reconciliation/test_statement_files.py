@@ -118,6 +118,7 @@ def test_the_order_of_day_and_month_can_be_given(read):
         ),
         ("date,asset,debit\n2027-01-29,USD,-0.5\n2027-01-29,USD,0.5", {"balance": "1"}, "in row 2"),
         ("date,asset,debit\n2027-01-29,USD,0.5\n2027-01-29,USD,-0.5", {"balance": "1"}, "in row 2"),
+        ("date,asset,debit\n2027-01-29,USD,0.5\n2027-01-29,USD,2", LIST, "has no balance of USD"),
         ("address\n", {"reader": read_addresses}, "has no rows below its header"),
     ],
 )
@@ -137,6 +138,16 @@ def test_an_error_names_what_is_wrong_with_a_file(read, text, options, problem):
 def test_dates_decide_the_order_if_the_balances_add_up_both_ways(read, rows, closing):
     text = "asset,date,amount,balance\n" + "".join(f"USD,{row}\n" for row in rows)
     assert read(text, **LIST)[0].balance == closing
+
+
+def test_camt_053_keeps_cents_and_counts_a_detail_without_an_amount_in_the_rest(read):
+    batch = entry(money("7.25", "DBIT"), '<Amt Ccy="USD">2.50</Amt>', "")
+    (stated,) = read(camt(balance("CLBD", "0.10") + batch))
+    assert (stated.balance, [x.amount for x in stated.transactions]) == ("0.10", ["-2.50", "-4.75"])
+
+
+def test_a_wallets_export_may_have_other_columns(read):
+    assert read("Index,Deposit address\n1,first\n2,second", read_addresses) == ["first", "second"]
 
 
 def test_only_a_single_id_and_a_short_reference_are_taken():
