@@ -381,3 +381,11 @@ async def test_retired_addresses_stay_retired_after_a_restart_with_the_clock_set
     sim.put(ns.ROLLBACKS, "clearing", b"")
     await sim.restart()
     assert (await counts(sim), sim.ctx.notices) == ({"ETH": (0, 0, 6)}, [])
+
+
+async def test_an_import_follows_one_that_only_the_log_has_although_the_clock_is_behind(sim):
+    await load(sim, 1)
+    await sim.store.execute(LISTED_ADDRESSES.delete())
+    sim.clock.advance(-60)
+    assert await load(sim, 2) == (1, 0)
+    assert await address_of(sim, "ann") == 2

@@ -102,3 +102,10 @@ async def test_an_approver_is_warned_of_an_invalid_or_listed_address(sim):
     shown = await details(sim)
     assert shown["ETH"]["Warning"].endswith("do not pay it")
     assert "Tron needs" in shown["TRX"]["Warning"]
+
+
+async def test_only_a_settlement_is_concealed_even_with_just_a_note(sim):
+    other = request_for("ReleasePayouts", target="USD")
+    assert await sim.servicer.conceal(other) == other
+    concealed = await propose(sim, await sim.deposit("pending"), outcome="failed", note="Ann rang")
+    assert b"Ann" not in concealed.SerializeToString()

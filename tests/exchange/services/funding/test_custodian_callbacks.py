@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import msgspec
 import pytest
+from msgspec.structs import replace
 
 from exchange.model.store import namespaces as ns
 from exchange.model.venue.venue_settings import EDITION
@@ -201,3 +203,14 @@ async def test_an_empty_or_mistyped_deposit_address_is_not_shown(sim, address):
     sim.wallet.deposit_address = DepositAddress(address)
     with refuses("no deposit address"):
         await sim.call("GetDepositAddress", asset="BTC", **ANN)
+
+
+async def test_a_report_is_judged_by_terms_that_were_just_logged(sim):
+    paused = replace(sim.terms("BTC"), deposits_paused=True)
+    sim.home.write(ns.ASSETS, "BTC", msgspec.json.encode(paused))
+    assert (await sim.incoming("tx", "10")).state == "review"
+
+
+async def test_a_lost_withdrawal_that_failed_is_never_debited(sim):
+    await sim.report(LOST | INSTRUCTION | {"status": "failed"})
+    assert not sim.home.bookings

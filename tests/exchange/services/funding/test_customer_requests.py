@@ -426,3 +426,13 @@ async def test_an_address_is_checked_before_it_is_listed_and_removed_alone(sim):
 def test_the_log_gets_the_shortest_unique_prefix_of_an_address_id():
     ids = ["abc", "abd", "axy", "bcd"]
     assert [unique_prefix(key, ids) for key in ids] == ["abc", "abd", "ax", "b"]
+
+
+async def test_the_smallest_unit_counts_in_a_limit_and_between_shards(sim):
+    least = "0.000000000000000001"
+    sim.terms("BTC", decimals=18, daily_limit=least)
+    with refuses("is left of the limit"):
+        await sim.withdraw(1, asset="BTC")
+    sim.home.cash["alice/ann", "BTC"], sim.add_shard("east").cash["alice/ann", "BTC"] = 0, 1
+    await sim.withdraw(least, asset="BTC")
+    assert sim.services.transfers == [("east", "home", least, "BTC")]

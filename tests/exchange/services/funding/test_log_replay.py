@@ -272,3 +272,30 @@ async def test_a_payout_that_was_never_sent_pauses_again_only_a_reopened_asset(s
     await sim.call("SetFundingAsset", terms=BANK)
     await report("W4", "USD")
     assert sim.payouts.pause.is_open("USD")
+
+
+async def test_a_debit_of_release_0_3_puts_a_withdrawal_that_looks_refunded_in_doubt(sim):
+    stored = sim.draft("withdrawal", "failed")
+    await sim.store.write(partial(save, payment=stored))
+    reason = f"withdrawal {stored.id}"
+    sim.home.append(CashAdjusted(2, units(-10), 0, "USD", FUNDING_OPERATOR, reason))
+    await sim.books.catch_up()
+    assert await sim.state(stored.id) == "unknown"
+
+
+async def test_an_expected_debit_of_release_0_3_is_no_loss(sim):
+    stored = sim.draft("withdrawal", "pending")
+    await sim.store.write(partial(save, payment=stored))
+    reason = f"withdrawal {stored.id}"
+    sim.home.append(CashAdjusted(2, units(-10), 0, "USD", FUNDING_OPERATOR, reason))
+    await sim.books.catch_up()
+    assert (await sim.state(stored.id), sim.ctx.notices) == ("review", [])
+
+
+async def test_a_booking_that_is_in_the_log_is_not_sent_again(sim):
+    key = await sim.deposit("pending")
+    sim.home.failures["cash"] = error("UNAVAILABLE")
+    with pytest.raises(ClientError):
+        await sim.settle(key, "completed")
+    sim.home.append(CashAdjusted(2, units(10), 0, "USD", FUNDING_OPERATOR, f"deposit {key}"))
+    assert (await sim.books.get(key)).booked == units(10)

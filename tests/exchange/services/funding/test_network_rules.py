@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 
 from exchange.model.money.networks import NetworkTable
+from exchange.model.store.namespaces import POLICIES
+from exchange.model.venue.venue_settings import EDITION
 from exchange.services.funding.account_checks import PaymentAccount
 from exchange.services.funding.deposit_addresses import memo_of
 from exchange.services.funding.payment import digest
@@ -160,3 +162,9 @@ async def test_an_announcement_has_the_memo_only_if_that_is_not_the_accounts_nam
     sim.terms("XRP", deposit_address="TODO")
     with refuses("there is no deposit address"):
         await sim.call("GetDepositAddress", asset="XRP", **ANN)
+
+
+async def test_an_older_edition_needs_no_confirmations_by_default(sim):
+    sim.put(POLICIES, EDITION, "0.4")
+    done = await sim.call("SetFundingAsset", terms={"asset": "ETH", "deposit_address": EVM})
+    assert (done.terms.confirmations, done.terms.networks[0].deposit_address) == (0, EVM)

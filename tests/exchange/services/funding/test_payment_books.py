@@ -229,3 +229,11 @@ async def test_an_idle_stores_position_is_saved_only_when_far_behind_and_after_1
     await sim.deposit("pending")
     steps = ((2, 11), (1, 0), (3, 10), (1, 1))
     assert [await is_saved_after(*step) for step in steps] == [False, True, False, True]
+
+
+async def test_an_outage_of_the_identity_service_is_logged_once(sim, caplog):
+    await sim.withdraw(1)
+    sim.services.failures["SendNotice"] = error("UNAVAILABLE")
+    for _ in range(2):
+        await sim.turn("send_notices")
+    assert caplog.messages == ["notices of payments wait: it is down"]

@@ -346,3 +346,19 @@ async def test_a_stale_copy_of_the_sending_shard_stops_nothing(sim):
 
     sim.home.portfolios = transfer_meanwhile
     assert (await sim.review(key, "claim")).state == "sending"
+
+
+async def test_a_claim_sees_a_fork_that_was_just_logged(sim):
+    key = await sim.withdrawal("approved")
+    sim.home.write(ns.ROLLBACKS, "clearing", b"")
+    with refuses("withdrawals of USD are paused"):
+        await sim.review(key, "claim")
+    assert await sim.state(key) == "unknown"
+
+
+async def test_an_instruction_without_a_look_up_leaves_the_note_on_recent_withdrawals(sim):
+    for mark in (None, b""):
+        sim.put(ns.MARKS, "unlisted/vault", mark)
+        await sim.withdrawal("sending", asset="BTC")
+        await sim.turn("keep_sending")
+        assert ("unlisted/vault" in sim.keys(ns.MARKS)) == (mark is not None)

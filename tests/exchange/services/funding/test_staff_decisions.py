@@ -10,6 +10,7 @@ from exchange.api.v1.risk_service_pb2 import Portfolio
 from exchange.client import UnavailableError
 from exchange.model.money.payments import Shortfall
 from exchange.model.store import namespaces as ns
+from exchange.model.venue.venue_settings import EDITION
 from exchange.services.funding.house_withdrawals import leaving_equity
 from exchange.services.funding.payment import digest, save
 from tests.exchange.services.funding.fakes import error, units
@@ -250,3 +251,13 @@ async def test_the_venues_paid_withdrawal_counts_against_equity_until_it_is_post
     assert await leaving_equity(sim.books, "USD", []) == units(10)
     await sim.turn("keep_booking")
     assert await leaving_equity(sim.books, "USD", []) == 0
+
+
+async def test_only_a_newer_edition_limits_an_insurance_fund_to_spare_equity(sim, monkeypatch):
+    monkeypatch.setattr(sim.home.directory, "insurance_accounts", lambda: {1})
+    sim.home.cash["alice/alice", "USD"] = units(10)
+    key = await sim.withdrawal("review", account="alice", account_id=1)
+    with refuses("cannot spare 10 USD"):
+        await sim.review(key, "approve")
+    sim.put(ns.POLICIES, EDITION, "0.3")
+    await sim.review(key, "approve")
