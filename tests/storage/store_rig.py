@@ -1,0 +1,50 @@
+"""Small stores whose flushes are recorded and skipped, and direct edits of their records."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+from storage.data_directory import LOG_DATABASES
+from storage.env import open_environment
+
+
+def entries(first, last):
+    """(index, entry) pairs of ten bytes each."""
+    return [(index, b"entry %4d" % index) for index in range(first, last + 1)]
+
+
+def overwrite(env, database, key, record):
+    """Store a record unchecked; None deletes it."""
+    with env.write() as txn:
+        if record is None:
+            txn.delete(key, db=env.database(database))
+        else:
+            txn.put(key, record, db=env.database(database))
+
+
+def open_descriptors(folder):
+    """The names of the files below a folder that this process has open."""
+    targets = [Path(os.path.realpath(link)) for link in Path("/proc/self/fd").iterdir()]
+    return sorted(path.name for path in targets if path.is_relative_to(folder.resolve()))
+
+
+@pytest.fixture
+def flushed(monkeypatch):
+    """The paths that Python code flushes, in order."""
+    paths = []
+    for call in ("fsync", "fdatasync"):
+        monkeypatch.setattr(
+            os, call, lambda fd: paths.append(Path(f"/proc/self/fd/{fd}").readlink())
+        )
+    return paths
+
+
+@pytest.fixture
+def log_env(tmp_path, flushed):
+    env = open_environment(tmp_path / "log", LOG_DATABASES, create=True, map_bytes=1 << 24)
+    flushed.clear()
+    yield env
+    env.close()
