@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from unittest import mock
 
 from replication.local_log import LocalLog
@@ -17,3 +18,16 @@ def test_an_entry_is_applied_before_it_is_noted_as_durable() -> None:
         note.assert_not_called()
         log.applied(1, b"")
         note.assert_called_once_with()
+
+
+def test_a_single_node_serves_until_it_stops():
+    log = LocalLog(MemoryJournal(), epoch=3, node_name="n1")
+    log.listen(changed := mock.Mock())
+    assert (log.may_serve, log.lease_s, log.why_no_grant, log.age_ns) == (True, math.inf, "", 0)
+    assert (log.is_cut_off, log.is_held, log.is_read, log.is_granted) == (False,) * 4
+    assert log.append([(1, b"one"), (2, b"two")])
+    log.delete_prefix(2)
+    assert (log.first_index, log.why_no_grant, log.grant(mock.Mock())) == (2, "", None)
+    log.stop()
+    assert (log.may_serve, log.lease_s, log.why_no_grant) == (False, 0, "stopping")
+    assert (log.append([(3, b"three")]), log.last_index, changed.call_count) == (False, 2, 1)

@@ -161,3 +161,21 @@ def test_hold_can_be_used_as_a_try_lock() -> None:
     writer.let_go()
     writer.stop()
     assert not writer.hold(lambda: False)
+
+
+def test_merged_appends_keep_to_the_size_limit_and_the_highest_commit_index():
+    journal = GatedJournal()
+    journal.gate.set()
+    writer = LogWriter(journal, lambda _, __: None, _raise)
+    assert (writer.has_queued, writer.is_waited_for) == (False, False)
+    for index, committed in [(1, 0), (2, 2), (3, 1), (4, 0)]:
+        writer.put(_one(index, committed))
+    assert writer.has_queued
+    waiting = []
+    assert not writer.hold(lambda: waiting.append(writer.is_waited_for))
+    assert (waiting, writer.is_waited_for) == ([True], False)
+    with mock.patch("replication.log_writer.JOIN_BYTES_MAX", 3):
+        writer.start()
+        writer.stop()
+    assert (journal.writes, journal.committed_index) == ([[1, 2, 3], [4]], 2)
+    assert not writer.hold(lambda: True)
