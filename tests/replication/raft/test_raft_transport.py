@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 import msgspec
 import pytest
 
 from replication.raft.core import RaftCore, VoterSettings
-from replication.raft.journal import ON_PROBATION, RaftHalted, RaftJournal
+from replication.raft.journal import LEVEL, ON_PROBATION, RaftHalted, RaftJournal
 from replication.raft.messages import (
     RAFT_PROTOCOL,
     AnyMessage,
     AppendEntries,
     AppendEntriesReply,
+    RequestLeadership,
     RequestVote,
     SubmitCommand,
+    TimeoutNow,
     Vote,
     VoterGreeting,
     WireEntry,
@@ -341,3 +344,97 @@ def test_a_peer_with_a_rolled_back_journal_is_ignored(bench: Bench, clock: Clock
     assert bench.append(3, (4, 1), [3]) == answer(6, 3)
     bench.hear("a", msgspec.structs.replace(less, last_index=5))
     assert bench.append(3, (5, 3), [3]) == answer(7, 3)
+
+
+def elected(bench):
+    """Make b the leader of term 1, with its empty entry at index 2."""
+    bench.tick(0.6)
+    bench.hear("a", Vote(OWN_BOOT, 1))
+    assert (bench.core.is_leader, bench.journal.last_index) == (True, 2)
+    return bench
+
+
+def holds(next_index):
+    return AppendEntriesReply(OWN_BOOT, 1, next_index, is_reset=False, is_matched=True)
+
+
+@pytest.mark.parametrize(("index", "is_refused"), [(1, True), (2, False), (3, False), (4, True)])
+def test_a_reply_must_name_an_entry_that_the_leader_could_send(bench, index, is_refused):
+    elected(bench).hear("a", holds(index))
+    assert bench.core.problems == [f"a answers with index {index}"] * is_refused
+
+
+@pytest.mark.parametrize(
+    ("next_index", "silent_s", "hands_over"), [(3, 0.15, True), (3, 0.17, False), (2, 0, False)]
+)
+def test_the_lead_goes_to_a_voter_that_asks_if_it_is_level_and_answers(
+    bench, next_index, silent_s, hands_over
+):
+    elected(bench).hear("a", holds(next_index))
+    bench.hear("a", RequestLeadership(OWN_BOOT))
+    assert (TimeoutNow(PEER_BOOT, 1) in bench.tick(silent_s)) == hands_over
+
+
+@pytest.mark.parametrize(("term", "stands"), [(1, False), (2, True)])
+def test_only_the_current_leader_can_ask_for_an_election(bench, term, stands):
+    bench.append(2, (1, 0), [])
+    said = bench.hear("a", TimeoutNow(OWN_BOOT, term)) + bench.tick()
+    assert any(isinstance(message, RequestVote) for message in said) == stands
+
+
+def test_the_next_timer_is_an_election_or_else_a_heartbeat(bench):
+    assert 0.25 <= bench.core.due_s() <= 0.5
+    elected(bench).tick(0.1)
+    assert bench.core.due_s() == pytest.approx(0.08)
+    bench.clock.now += 1
+    assert bench.core.due_s() == 0
+
+
+def test_a_leaders_age_counts_from_the_newest_answer(bench):
+    assert elected(bench).core.age_s() == float("inf")
+    for peer in "ac":
+        bench.hear(peer, holds(3))
+        bench.clock.now += 0.25
+    assert bench.core.age_s() == pytest.approx(0.25)
+
+
+def test_a_journal_that_fills_up_is_a_problem_and_then_takes_no_command(bench, monkeypatch):
+    monkeypatch.setattr("replication.raft.journal.ENTRIES_MAX", 5)
+    elected(bench)
+    for last, problems in [(3, []), (4, ["nearly full"]), (5, ["full"]), (5, ["full"])]:
+        bench.core.submit(b"b")
+        bench.tick()
+        words = [re.search("is ([a-z ]+)", text)[1] for text in bench.core.problems]
+        assert (bench.journal.last_index, words) == (last, problems)
+
+
+@pytest.mark.parametrize(
+    ("lost", "silent_s", "advice"),
+    [("a", 1.5, "Stop all three"), ("a", 0.5, "no vote"), ("", 1.5, "no vote")],
+)
+def test_two_lost_journals_need_an_operator_once_no_leader_is_heard(bench, lost, silent_s, advice):
+    bench.append(2, (1, 0), [])
+    bench.journal.set_standing(ON_PROBATION)
+    for peer in lost:
+        bench.hear(
+            peer, VoterGreeting(RAFT_PROTOCOL, PEER_BOOT, 2, ON_PROBATION, 0, 0, tuple("abc"))
+        )
+    bench.clock.now += silent_s
+    (problem,) = bench.core.problems
+    assert advice in problem
+
+
+def test_the_end_of_probation_is_durable_announced_and_counts_as_a_vote(bench):
+    bench.journal.set_standing(ON_PROBATION)
+    said = bench.append(2, (1, 0), [2], commit=2)
+    assert [one.standing for one in said if isinstance(one, VoterGreeting)] == [LEVEL, LEVEL]
+    assert bench.journal.getVotedForNodeId() == "a"
+
+
+def test_a_halted_voter_neither_ticks_nor_listens(bench):
+    bench.journal.halt("the disk failed")
+    with pytest.raises(RaftHalted):
+        bench.core.on_frame("a", b"")
+    with pytest.raises(RaftHalted):
+        bench.tick(0.6)
+    assert bench.core.term == 0
