@@ -10,9 +10,9 @@ import pytest
 from storage.data_directory import DataDirectory
 from storage.event_layout import EventBatchRecord
 from storage.snapshot_layout import CHUNK_BYTES
-from tests.storage.store_rig import flushed, log_env
+from tests.storage.store_rig import flushed, index_env, log_env
 
-__all__ = ["flushed", "log_env"]
+__all__ = ["flushed", "index_env", "log_env"]
 
 
 @pytest.fixture(scope="session")

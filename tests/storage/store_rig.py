@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from storage.data_directory import LOG_DATABASES
+from storage.data_directory import INDEX_DATABASES, LOG_DATABASES
 from storage.env import open_environment
 
 
@@ -48,3 +48,17 @@ def log_env(tmp_path, flushed):
     flushed.clear()
     yield env
     env.close()
+
+
+@pytest.fixture
+def index_env(tmp_path):
+    env = open_environment(tmp_path / "index", INDEX_DATABASES, create=True, map_bytes=1 << 24)
+    yield env
+    env.close()
+
+
+def write_snapshot(store, index, digest=bytes(16), payload=b"state", **options):
+    return store.write(
+        log_index=index, chain_digest=digest, state_digest=b"", next_event_seq=1, payload=payload,
+        engine="test", **options,
+    )  # fmt: skip

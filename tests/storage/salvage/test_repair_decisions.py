@@ -24,7 +24,7 @@ from storage.salvage.meta_copy import keep_meta_copy, read_meta_copy
 from storage.salvage.replacement import aside_path
 from storage.snapshot_layout import decode_manifest
 from storage.tail_doubt import TailDoubt, read_doubt
-from tests.storage.store_rig import entries, open_descriptors, overwrite
+from tests.storage.store_rig import entries, open_descriptors, overwrite, write_snapshot
 
 pytestmark = pytest.mark.usefixtures("flushed", "small_wal")
 
@@ -52,10 +52,7 @@ class Nodes:
         data.journal.append(log or entries(1, 9))
         data.meta.put_many({"owner": b"identity", **dict(meta)})
         for index in snapshots:
-            data.snapshots.write(
-                log_index=index, chain_digest=data.journal.chain_digest(index), state_digest=b"",
-                next_event_seq=1, payload=b"state", engine="test",
-            )  # fmt: skip
+            write_snapshot(data.snapshots, index, data.journal.chain_digest(index))
         data.journal.delete_prefix(first)
         for index in damaged:
             overwrite(data.journal._env, "log", u64_key(index), b"damaged")  # noqa: SLF001
