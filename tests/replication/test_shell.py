@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import threading
 from unittest import mock
 
 import pytest
 
-from replication import background_io, guarded_replica
+from replication import background_io, guarded_replica, replicator
 from replication.hooks import LinkRefused
 from replication.protocol import effects as e
 from replication.protocol import messages as m
@@ -33,14 +34,17 @@ class Shell:
         self.replica = mock.Mock(**{f"{name}.return_value": [] for name in INPUTS})
         self.replica.configure_mock(committed_index=5, pause="", is_offered=False, is_cut_off=False)
         self.replica.lease_until_ns.side_effect = lambda now: now + 600 * MS
-        self.writer = mock.Mock(put=self.pool.submit, has_queued=False)
+        self.writer = mock.Mock(put=self.pool.submit, has_queued=False, is_waited_for=False)
         monkeypatch.setattr(guarded_replica, "LogWriter", lambda *_: self.writer)
         monkeypatch.setattr(background_io, "ThreadPoolExecutor", self.pool)
         self.links, self.register, self.snapshots, self.hooks = (mock.Mock() for _ in range(4))
         self.hooks.install = lambda work: work()
+        self.threads = mock.Mock(Event=threading.Event)
+        monkeypatch.setattr(replicator, "threading", self.threads)
+        self.greeting = set()
         self.log = Replicator(
             self.replica, self.journal, self.links, self.register, self.snapshots,
-            hooks=self.hooks, clock_ns=lambda: self.now,
+            hooks=self.hooks, clock_ns=lambda: self.now, is_greeting=self.greeting.__contains__,
         )  # fmt: skip
         self.changed = mock.Mock()
         self.log.listen(self.changed)
@@ -52,6 +56,16 @@ class Shell:
     def work(self, *effects):
         self.emit(*effects)
         self.pool.run()
+
+    def tick(self, count):
+        """Run the ticker's thread for so many ticks, and return how long it slept before each."""
+        self.replica.grantor.configure_mock(fresh=None, **{"why_not.return_value": "starting"})
+        self.replica.rest_ns.return_value = 100 * MS
+        stopping = mock.Mock(**{"is_set.side_effect": [False] * count + [True]})
+        with mock.patch.multiple(self.log, _stopping=stopping, _attention=(wake := mock.Mock())):
+            self.threads.Thread.call_args.kwargs["target"]()
+        assert (self.hooks.fault.mock_calls, wake.clear.call_count) == ([], count)
+        return [call.args[0] for call in wake.wait.mock_calls]
 
     def receive(self, body, peer="b", link=1):
         self.log.on_frame(peer, link, m.encode(m.Envelope(1, 1, 3, peer, body)))
@@ -313,3 +327,52 @@ def test_a_chunk_is_read_for_a_peer(shell):
     shell.snapshots.read_chunk.side_effect = lambda *place: place
     shell.work(effect := e.ReadChunk("b", 1, 20, 2))
     shell.replica.on_chunk_read.assert_called_once_with(START, effect, (20, 2))
+
+
+def test_starting_offers_the_newest_snapshot_and_reads_the_register(shell):
+    shell.snapshots.newest.return_value, shell.register.read.return_value = "snapshot", "value"
+    shell.log.start()
+    assert shell.replica.mock_calls == [
+        mock.call.on_snapshot(START, "snapshot"),
+        mock.call.on_register(START, "value"),
+    ]
+    shell.log.stop()
+    assert [call[0] for call in shell.threads.Thread.return_value.mock_calls] == ["start", "join"]
+
+
+def test_a_tick_passes_on_what_has_gathered_once_and_then_rests(shell):
+    shell.emit(e.RoleChanged("standby", 3, "b"))
+    shell.greeting.add("b")
+    shell.replica.configure_mock(pause="one copy", **{"on_relinking.return_value": [SEND]})
+    shell.register.status.return_value = mock.Mock(problem="a problem")
+    shell.log.applied(4, b"digest")
+    for vitals in ("older", "newest"):
+        shell.log.set_vitals(vitals)
+    shell.replica.on_register_health.side_effect = lambda *_, **__: []
+    assert shell.tick(2) == [0.025, 0.1]
+    shell.replica.on_applied.assert_called_once_with(START, 4, b"digest")
+    shell.replica.on_vitals.assert_called_once_with(START, "newest")
+    shell.replica.on_tick.assert_called_with(START, write_waits=False)
+    shell.hooks.alarm.assert_called_once_with("REGISTER_VOTER", "a problem")
+    assert (shell.links.send.call_count, shell.writer.on_tick.call_count) == (2, 2)
+    assert shell.log.pause == "one copy"
+
+
+@pytest.mark.parametrize(
+    ("is_read", "waited_ns", "notices", "rest_s"),
+    [(False, 100 * MS - 1, 0, 0.025), (False, 100 * MS, 1, 0.1), (True, 0, 1, 0.025)],
+)
+def test_a_follower_without_readers_defers_a_commit_for_100_ms(
+    shell, is_read, waited_ns, notices, rest_s
+):
+    shell.emit(e.Committed(6))
+    shell.log.is_read = is_read
+    shell.now += waited_ns
+    assert (shell.tick(2)[1], shell.changed.call_count) == (rest_s, notices)
+    shell.replica.on_applied.assert_not_called()
+
+
+def test_a_tick_renews_the_lease(primary):
+    primary.now += 500 * MS
+    primary.tick(1)
+    assert primary.log.lease_s == 0.6

@@ -393,3 +393,57 @@ def test_suspect_may_be_exactly_three_heartbeats_and_a_time_one_nanosecond():
     assert ReplicationTiming(heartbeat=1, suspect=3).suspect == 3
     with pytest.raises(ValueError, match="three heartbeats"):
         ReplicationTiming(heartbeat=2, suspect=5)
+
+
+def test_the_rules_of_unfenced_peers_with_a_log_are_known_from_their_hellos():
+    node = Node("a")
+    node.replica.on_plan(START, plan_of("abxder"))
+    node.replica.on_register(START, register_of(version=8, fenced={"r": "why"}))
+    node.replica.announce_rules(2)
+    (hello,) = bodies(node.replica.on_link_up(START, "d", 1))
+    node.greet("b", software="1.0.0+rules.3", engine_version=2)
+    assert (hello.engine_version, node.replica.peer_rules()) == (2, {"b": 3, "d": 0, "e": 0})
+
+
+def test_the_alarms_about_a_peer_end_when_it_is_removed():
+    node = Node("a")
+    for peer in "bd":
+        node.greet(peer, schema=1)
+    assert node.replica.on_plan(START, plan_of("ab")) == [e.SetAlarm("SCHEMA_VERSION_d", "")]
+
+
+@pytest.mark.parametrize("flag", ["is_wrong", "is_unchecked"])
+def test_a_node_takes_over_only_once_its_clock_is_confirmed(flag):
+    node, confirmed = follower(), {"is_wrong": False, "is_unchecked": False}
+    node.replica.on_clock(START, **confirmed | {flag: True})
+    assert of_kind(node.tick(3001), e.CompareAndSet) == []
+    node.replica.on_clock(node.now, **confirmed)
+    (change,) = of_kind(node.tick(3001), e.CompareAndSet)
+    assert e.SetAlarm("NO_PRIMARY", "") in node.replica.on_register(node.now, change.new)
+
+
+def test_an_outvoted_clock_makes_a_primary_look_for_a_successor():
+    node = leader()
+    node.replica.on_clock(START, is_wrong=False, is_unchecked=False, is_outvoted=True)
+    node.tick(0)
+    node.tick(3000)
+    assert "clock" in node.status.alarms["HAND_OVER"]
+
+
+def test_a_promoted_node_leads_in_its_new_epoch_under_a_register_of_its_own():
+    node = Node("d")
+    node.replica.on_register_health(START, healthy=False)
+    node.replica.promote_dr(START, 1)
+    assert (node.status.register_healthy, node.replica.role) == (
+        True,
+        e.RoleChanged("primary", 1003, "d"),
+    )
+    assert "DR_LAG_d" not in {one.name for one in of_kind(node.tick(0), e.SetAlarm)}
+
+
+def test_a_primary_and_a_downloading_node_answer_no_fetch():
+    fetch = m.Fetch(1, 7, 5, digest_at(5), 0, wants_entries=False, promise=0)
+    node = follower("d")
+    assert len(bodies(node.receive("a", fetch), m.Fetched)) == 1
+    node.receive("a", OFFER)
+    assert (node.receive("a", fetch), leader().receive("b", fetch)) == ([], [])

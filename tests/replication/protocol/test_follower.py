@@ -60,6 +60,7 @@ def test_entries_are_committed_and_acknowledged_only_as_far_as_they_are_flushed(
     ("fields", "reason"),
     [
         ({"sync_id": 3}, ""),
+        ({"entries": []}, "entries after 5 do not give the digest they came with"),
         ({"prev_index": 4}, "an append after 4, my log ends 5"),
         ({"prev_digest": OTHER_DIGEST}, "an append after 5, my log ends 5"),
     ],
@@ -90,12 +91,12 @@ def test_a_sync_truncates_down_to_the_commit_index_but_not_below(committed, effe
 
 
 def test_uncommitted_entries_are_unverified_from_a_hello_to_the_next_sync():
-    _, follower = follow(is_synced=False)
+    state, follower = follow(is_synced=False)
     assert follower.verified_index == 5
     follower.on_hello(9)
     assert follower.verified_index == 2
     follower.on_sync(SYNC)
-    assert follower.verified_index == 5
+    assert (follower.verified_index, sent(state)) == (5, [("a", m.Ack(4, 5, digest_at(5), 0, 0))])
 
 
 @pytest.mark.parametrize(("primary", "sync_id", "echo_ns"), [("a", 4, 77), ("c", 0, 0)])
@@ -137,7 +138,7 @@ def test_heartbeats_of_an_unknown_sync_cause_one_resync_per_retry_interval():
 
 @pytest.mark.parametrize(("sync_id", "is_taking_snapshot"), [(0, False), (5, True)])
 def test_a_heartbeat_during_a_search_or_download_grants_the_lease(sync_id, is_taking_snapshot):
-    state, follower = follow(is_synced=is_taking_snapshot is False)
+    state, follower = follow(is_synced=not is_taking_snapshot)
     assert follower.lease_granted_ns == START - 900 * MS
     beat(follower, sync_id, is_taking_snapshot=is_taking_snapshot)
     assert (follower.resync_reason, follower.lease_granted_ns, state.committed) == ("", START, 2)

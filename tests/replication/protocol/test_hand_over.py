@@ -254,6 +254,7 @@ def test_a_permission_to_restart_lasts_half_a_second_and_one_request():
     at(state, 500)
     assert not health.may_restart
     at(state, 500, -1)
+    health.ask_restart(is_needed=True)
     assert health.may_restart
     health.ask_restart(is_needed=False)
     health.ask_restart(is_needed=True)
@@ -269,3 +270,20 @@ def test_only_a_read_replica_restarts_without_asking(name, asked):
     assert not health.may_restart
     health.ask_restart(is_needed=True)
     assert (receivers(state, m.Health), health.may_restart) == (asked, not asked)
+
+
+def test_a_trouble_that_ends_takes_the_standbys_advantage_with_it():
+    cluster = Cluster(FULL)
+    cluster.check(0)
+    cluster.health.own = QUICK
+    cluster.check(1000)
+    cluster.health.own = FULL
+    cluster.check(1100)
+    assert cluster.successor_at(1100 + 1500) == "b"
+
+
+def test_one_standby_that_hears_gateways_is_enough():
+    deaf = replace(WELL, hears_gateways=False)
+    cluster = Cluster(QUICK._replace(misses_gateways=True), b=WELL, c=deaf)
+    cluster.check(0)
+    assert cluster.check(2000) == "b"

@@ -278,3 +278,29 @@ def test_the_alarm_blames_nothing_without_a_reason(settings, dr_last, text):
     connect(state, "b", 6)
     connect(state, "d", dr_last)
     assert why_nobody_leads(state).partition(": `")[0] == text
+
+
+@pytest.mark.parametrize(
+    ("own", "peer", "promised", "knows"),
+    [
+        (0, {}, 0, False),
+        (5, {}, 0, True),
+        (0, {"doubt": LOST}, 0, True),
+        (0, {"promised": 1}, 0, True),
+        (0, {}, 1, True),
+    ],
+    ids=["new", "entries", "known-loss", "peers-promise", "own-promise"],
+)
+def test_damage_is_a_loss_once_anything_shows_that_a_node_has_led(own, peer, promised, knows):
+    node = Recovering(doubt=TailDoubt(0, is_unbounded=True), entries=own, version=0, epoch=promised)
+    node.hear("b", asked=replace(FETCH, register_version=0), **peer)
+    assert node.recovery.knows_of_a_loss == knows
+
+
+@pytest.mark.parametrize(("in_sync", "applies"), [("b", False), ("d", True)])
+def test_a_node_outside_the_set_recovers_only_from_a_spare(in_sync, applies):
+    assert Recovering(doubt=None, in_sync=in_sync).recovery.applies == applies
+
+
+def test_a_promoted_node_waits_only_for_its_own_members():
+    assert not Recovering("", TORN, name="d", primary="d", in_sync="d").recovery.obstacle()
