@@ -18,7 +18,7 @@ from storage.errors import CorruptionError
 from storage.log_table import LogTable
 from storage.remote_archive import RemoteArchive
 from storage.segment import ARCHIVE, SegmentHeader, decode_segment, encode_segment
-from tests.storage.store_rig import entries
+from tests.storage.store_rig import entries, open_descriptors
 
 
 @pytest.fixture
@@ -251,3 +251,25 @@ def test_a_local_segment_stays_if_its_object_reads_back_differently(log, folder,
 def test_a_wrong_location_is_refused(url, endpoint, what):
     with pytest.raises(ArchiveError, match=what):
         RemoteArchive(url, endpoint)
+
+
+@pytest.mark.usefixtures("bucket")
+def test_segments_in_the_bucket_are_not_missing_and_need_no_room(log, folder):
+    wanted, remote = MissingRange(1, 3, log.chain_digest(3)), RemoteArchive("s3://bucket")
+    export(log, folder, (4, 9), first=10)
+    remote.move(folder, 10)
+    assert find_missing(log, folder, most_bytes=1, remote=remote) == wanted
+
+
+@pytest.mark.parametrize(("before", "status", "output"), [("5", 0, "5\n"), ("99", 1, "")])
+@pytest.mark.usefixtures("log")
+def test_the_archiving_command_prints_the_next_index_or_fails(
+    log_env, capsys, before, status, output
+):
+    log_env.close()  # LMDB opens a file once in a process
+    folder = log_env.path.parent
+    with mock.patch.object(archive, "lower_priority") as lower:
+        assert archive._main([str(folder), before]) == status  # noqa: SLF001
+    printed = capsys.readouterr()
+    assert (printed.out, bool(printed.err), lower.called) == (output, bool(status), True)
+    assert open_descriptors(folder) == []

@@ -94,7 +94,7 @@ def test_wrong_counts_and_sizes_are_corruption(log_env, database, key, record, w
         _ = LogTable(log_env).committed_index
 
 
-@pytest.mark.parametrize("index", [3, 9])
+@pytest.mark.parametrize("index", [3, 5, 9])
 def test_a_missing_entry_is_corruption_for_a_read_and_a_scan(table, log_env, index):
     damage(log_env, index, record=None)
     for read in (lambda: table.read(index), lambda: list(table.scan(3))):
@@ -207,3 +207,8 @@ def test_only_a_proven_loss_that_nobody_accepted_is_corruption(log_env):
     add_doubt(meta, TailDoubt(5))
     with pytest.raises(CorruptionError, match="may lack entries after 5"):
         check_no_loss(meta, "file")
+
+
+@pytest.mark.parametrize(("start", "stop"), [(10, None), (1, 1), (20, 12)])
+def test_an_empty_scan_may_lie_outside_the_log(table, start, stop):
+    assert list(table.scan(start, stop)) == []

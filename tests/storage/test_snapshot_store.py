@@ -170,3 +170,16 @@ def test_snapshots_beyond_the_log_or_off_its_chain_are_foreign(
     assert store.delete_foreign(mock.Mock(sound_record=records.get), last) == bool(foreign)
     assert deleted_as_foreign(index_env.path) == foreign
     assert set(indexes(store.list())) == {2, 4, 6} - foreign
+
+
+def test_a_manifest_under_a_damaged_key_is_deleted_too(store, index_env):
+    overwrite(index_env, "snapshots", u64_key(7) + b"?", b"damaged")
+    with pytest.raises(CorruptionError, match="its key is damaged"):
+        store.read(7)
+    assert (store.delete_damaged(), indexes(store.list())) == ([7], [6, 4, 2])
+
+
+def test_a_new_transfer_removes_the_chunks_that_an_interrupted_write_left(store, index_env):
+    put_sealed(index_env, "snapshot_chunks", chunk_key(8, 0), b"left")
+    store.put_chunk(9, 0, b"stat")
+    assert index_env.entries("snapshot_chunks") == 7

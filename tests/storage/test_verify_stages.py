@@ -303,8 +303,15 @@ def test_the_scrub_yields_the_cpu_reads_from_the_disk_and_stops_its_timer(data, 
     (data.path / "archive/log-1-2.gz").write_bytes(b"damaged")
     copy = shutil.copytree(data.path, data.path.with_name("copy"))
     names = dict.fromkeys(["lower_priority", "drop_cached_pages", "signal"], mock.DEFAULT)
-    with mock.patch.multiple(scrub, **names) as calls:
+    with (
+        mock.patch.multiple(scrub, **names) as calls,
+        mock.patch("storage.scrub._Throttle.walk") as walk,
+    ):
         scrub._main(copy, 50)  # noqa: SLF001
+    assert [call.args[0].args[1] for call in walk.mock_calls] == [
+        "log structure",
+        "index structure",
+    ]
     assert (calls["lower_priority"].call_count, calls["drop_cached_pages"].call_count) == (1, 2)
     assert [call.args[1:] for call in calls["signal"].mock_calls] == [
         (mock.ANY,),

@@ -246,3 +246,15 @@ def test_a_sector_is_unwritten_if_it_is_as_the_same_lap_found_it(path):
         assert unwritten_sectors(path, SALT, 3, former) == set()
         with pytest.raises(PermissionError):
             unwritten_sectors(path, SALT, 3, former)
+
+
+@pytest.mark.parametrize(
+    ("after", "is_torn"),
+    [(FILLER[1024:1536], True), (b"?" * 512, False)],
+    ids=["unwritten", "written"],
+)
+def test_a_frame_is_torn_only_if_the_sector_after_its_note_is_unwritten(log, path, after, is_torn):
+    log.append(bytes(600))  # sectors 0 and 1
+    content = path.read_bytes()
+    path.write_bytes(content[:512] + FILLER[512:1024] + after + content[1536:])
+    assert (inspect_wal(path).damage is None) == is_torn

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from replication.protocol import effects as e
 from replication.protocol import messages as m
@@ -447,3 +448,75 @@ def test_a_primary_and_a_downloading_node_answer_no_fetch():
     assert len(bodies(node.receive("a", fetch), m.Fetched)) == 1
     node.receive("a", OFFER)
     assert (node.receive("a", fetch), leader().receive("b", fetch)) == ([], [])
+
+
+def test_a_primarys_hello_is_followed_and_makes_its_log_the_loss_bound():
+    node = Node("d")
+    node.replica.on_link_up(START, "b", 1)
+    effects = node.receive("b", hello_of("b", 9, is_primary=True), epoch=4, primary="b")
+    assert effects == [e.StorePromise(4), e.RoleChanged("dr", 4, "b")]
+    assert node.replica.loss_bound(START).entries == 9
+
+
+@pytest.mark.parametrize(
+    ("fields", "envelope", "halts", "refusals"),
+    [
+        ({}, {}, ["GENERATION_OLD"], []),
+        ({}, {"cluster": 1}, [], ["WRONG_CLUSTER"]),
+        ({"name": "d"}, {}, [], ["NAME_MISMATCH"]),
+    ],
+    ids=["peer", "other-cluster", "other-name"],
+)
+def test_only_a_real_peer_of_a_newer_generation_stops_a_node(fields, envelope, halts, refusals):
+    node = Node("b")
+    node.replica.on_link_up(START, "a", 1)
+    effects = node.receive("a", replace(hello_of("a"), **fields), generation=2, **envelope)
+    assert [one.code for one in of_kind(effects, e.HaltNode)] == halts
+    assert [one.code for one in bodies(effects)] == refusals
+
+
+@pytest.mark.parametrize(
+    ("fields", "halts"),
+    [({"promised": 1003}, False), ({"promised": 1004}, True), ({"is_primary": True}, True)],
+    ids=str,
+)
+def test_a_promoted_node_stops_if_its_generation_went_on_without_it(fields, halts):
+    node = Node("d")
+    node.replica.promote_dr(START, 1)
+    node.replica.on_link_up(START, "a", 1)
+    effects = node.receive("a", hello_of("a", **fields), generation=2)
+    assert [one.code for one in of_kind(effects, e.HaltNode)] == ["GENERATION_GIVEN_UP"] * halts
+    assert bool(bodies(effects)) != halts
+
+
+def test_a_second_primary_of_the_epoch_gets_no_answer():
+    node = follower("d")
+    node.greet("b")
+    effects = node.receive("b", m.Probe(5), primary="b")
+    assert [type(one) for one in effects] == [e.HaltNode, e.RoleChanged]
+
+
+def test_a_sync_does_not_outlast_its_link():
+    node = follower()
+    node.replica.on_link_up(START, "a", 2)
+    node.receive("a", hello_of("a", is_primary=True), link=2)
+    append = m.Append(4, 5, digest_at(5), [entry(6)], digest_at(6), 0)
+    assert node.receive("a", append, link=2) == []
+
+
+def test_a_primary_steps_down_for_a_newer_epoch_that_names_it_but_is_not_its_own_change():
+    node = leader()
+    node.replica.on_register(START, register_of("a", version=9, epoch=5))
+    assert node.replica.role == e.RoleChanged("standby", 5, "")
+
+
+def test_a_switch_is_offered_as_soon_as_the_primarys_own_flush_commits_the_log():
+    node = leader()
+    stream_to_b(node)
+    (join,) = of_kind(node.tick(0), e.CompareAndSet)
+    node.replica.on_register(START, join.new)
+    node.replica.propose(START, 4, 6, entry(6))
+    node.receive("b", m.Ack(1, 6, digest_at(6), START, 0), epoch=4)
+    assert node.replica.request(START, 1, "transfer", "b") == [e.HoldSequencing(on=True)]
+    effects = node.replica.on_durable(START, 6, digest_at(6))
+    assert bodies(effects) == [m.TransferOffer(6, digest_at(6), keeps_me=True)]

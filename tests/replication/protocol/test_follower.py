@@ -230,3 +230,10 @@ def test_a_chunk_is_requested_again_after_four_retry_intervals_while_the_link_la
     downloader.link_lost()
     receive(downloader, 1)
     assert (downloader.is_active, state.out) == (False, [])
+
+
+def test_a_new_offer_restarts_the_download_at_its_first_chunk():
+    state, _, downloader = download()
+    receive(downloader, 0)
+    downloader.on_offer(replace(OFFER, sync_id=9))
+    assert sent(state)[-1] == ("a", m.SnapshotPull(9, 20, 0))

@@ -306,3 +306,48 @@ def test_a_slow_member_is_needed_once_the_quick_one_is_gone():
     del state.links["c"]
     at(state, 401)
     assert not primary.is_too_slow("b")
+
+
+def test_a_joiner_needs_the_inherited_log_and_then_every_commit():
+    state = node_state()
+    primary = lead(state, b=4)
+    assert (state.committed, primary.join_index) == (4, 5)
+    state.committed = 7
+    assert primary.join_index == 7
+
+
+def test_a_spare_that_reconnects_is_sent_uncommitted_entries():
+    state = node_state(in_sync="ad")
+    primary = lead(state, d=5)
+    append(state)
+    primary.on_proposed()
+    assert receivers(state, m.Append) == "d"
+
+
+def test_an_idle_member_that_answers_stays_responsive():
+    state = node_state()
+    primary = lead(state, b=5)
+    at(state, 900)
+    ack(state, primary, "b", 5)
+    at(state, 1900)
+    assert primary.answering_members() == {"b": 5}
+
+
+@pytest.mark.parametrize(("name", "at_ack", "at_tick"), [("b", "b", ""), ("d", "", "d")])
+def test_a_member_is_served_at_its_ack_and_dr_at_the_next_tick(name, at_ack, at_tick):
+    state = node_state(in_sync="a")
+    append(state, 2)
+    primary = lead(state)
+    primary.begin()
+    primary.on_hello(name, connect(state, name, 6))
+    peer = primary.peers[name]
+    ack(state, primary, name, 6)
+    assert (receivers(state, m.Append), primary.is_caught_up(peer)) == (at_ack, bool(at_ack))
+    tick(state, primary, 0)
+    assert (receivers(state, m.Append), primary.is_caught_up(peer)) == (at_tick, True)
+
+
+def test_dr_that_is_behind_the_entries_in_memory_is_served_at_its_ack():
+    state = node_state(in_sync="a", committed=5)
+    primary = lead(state, d=2)
+    assert primary.peers["d"].is_reading

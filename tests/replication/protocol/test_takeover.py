@@ -10,6 +10,7 @@ from replication.protocol.effects import CompareAndSet, StorePromise
 from replication.protocol.follower import Follower
 from replication.protocol.register_change import RegisterProposer
 from replication.protocol.takeover import Takeover
+from storage.tail_doubt import TailDoubt
 from tests.replication.lone_node import (
     OTHER_DIGEST,
     append,
@@ -230,3 +231,64 @@ def test_a_register_change_is_retried_sooner_if_its_outcome_is_unknown(is_unknow
     assert proposer.retry_if_due(100 + delay_ns + 39, 10) is None
     with pytest.raises(ValueError, match="a change is still under way"):
         proposer.propose(register_of(), 200, "another")
+
+
+def new_register(name, **peers):
+    """The epoch in which a node would begin a new register; peers run a release without Fetch."""
+    state, _, takeover = standby(name, has_heard=False, nodes="abc", version=0, epoch=0, primary="")
+    state.plan = replace(state.plan, on_single_copy="pause")
+    for peer, fields in peers.items():
+        connect(state, peer, software="0.4.0", **fields)
+    if not proposes(state, takeover, 0):
+        return None
+    assert (proposed(state).on_single_copy, proposed(state).in_sync) == ("pause", members(name))
+    return proposed(state).epoch
+
+
+@pytest.mark.parametrize(
+    ("name", "peers", "epoch"),
+    [
+        ("a", {"b": {}, "c": {}}, 1),
+        ("a", {"b": {"promised": 6}, "c": {"promised": 4}}, 7),
+        ("b", {"a": {"last": 4}, "c": {}}, 1),
+        ("b", {"a": {}, "c": {}}, None),
+        ("a", {"b": {}, "c": {"last": 6}}, None),
+        ("a", {"b": {}}, None),
+        ("a", {"b": {}, "c": {"kind": "promoted"}}, None),
+        ("a", {"b": {}, "c": {"last": 4, "last_digest": OTHER_DIGEST}}, None),
+    ],
+    ids=str,
+)
+def test_a_new_register_begins_with_the_first_of_the_longest_logs(name, peers, epoch):
+    assert new_register(name, **peers) == epoch
+
+
+def test_a_new_register_waits_for_the_report_of_every_peer():
+    state, _, takeover = standby("a", has_heard=False, nodes="abc", version=0, epoch=0, primary="")
+    connect(state, "b", software="0.4.0")
+    connect(state, "c")
+    assert not proposes(state, takeover, 0)
+    assert [peer for peer, _ in sent(state, m.Fetch)] == ["c"]
+
+
+@pytest.mark.parametrize("is_accepted", [False, True])
+def test_only_an_accepted_loss_jumps_the_epoch_and_lowers_the_commit_index(is_accepted):
+    state, _, takeover = standby("a", has_heard=False, nodes="a", in_sync="a", committed=4)
+    state.register = replace(state.register, committed=5)
+    state.doubt = TailDoubt(5, is_accepted=is_accepted)
+    assert proposes(state, takeover, 0) or proposes(state, takeover, 250)
+    expected = (100_004, 4) if is_accepted else (4, 5)
+    assert (proposed(state).epoch, proposed(state).committed) == expected
+
+
+def test_a_primary_that_is_heard_ends_the_recovery():
+    state, _, takeover = standby()
+    state.doubt = TailDoubt(5)
+    assert not proposes(state, takeover, 499)
+    assert sent(state) == []
+    assert not proposes(state, takeover, 500)
+    ((_, fetch),) = sent(state)
+    takeover.on_primary_heard()
+    report = m.Fetched(fetch, [], None, None, 5, digest_at(5), 0, None, promised=9, boot_id=1)
+    takeover.recovery.on_fetched("a", report)
+    assert takeover.recovery.promised == 0

@@ -10,6 +10,7 @@ import pytest
 from replication.repair import directory
 from replication.repair.copies import RepairRequest, answer
 from replication.repair.directory import DirectoryRepair
+from replication.repair.segments import repair_segment
 from storage import wal
 from storage.data_directory import DataDirectory
 from storage.encryption.master_key import master_key
@@ -231,3 +232,19 @@ def test_damaged_files_of_one_name_are_numbered(tmp_path):
     for name in ("wal.damaged", "wal.2.damaged", "wal.3.damaged"):
         assert aside_path(tmp_path / "wal") == tmp_path / name
         (tmp_path / name).touch()
+
+
+def test_snapshots_beyond_a_cut_go_because_the_primary_may_have_another_history(nodes):
+    repair = nodes.repair(damaged=[4, 7], snapshots=[2, 7])
+    repair.try_peers({"b": nodes.peer(leads=2, first=9)})
+    manifests = repair.serve(RepairRequest([])).snapshots
+    assert [decode_manifest(manifest).log_index for manifest in manifests] == [2]
+
+
+@pytest.mark.parametrize("name", ["other.gz", "log-1-2.gz", "log-1-9.gz"])
+def test_a_segment_is_repaired_only_if_it_exists_and_the_next_entry_is_known(nodes, name):
+    peer = nodes.peer()
+    with nodes.write("node") as data:
+        for existing in ("other.gz", "log-1-9.gz"):
+            (data.path / existing).touch()
+        assert not repair_segment(data, data.path / name, [peer])
