@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+from concurrent.futures import Future
 from contextlib import ExitStack
 
 import pytest
@@ -14,7 +15,9 @@ from storage.format import GENESIS_DIGEST, encode_log_record, next_chain_digest
 from storage.journal import LmdbJournal, encode_append, find_records, follow_up
 from storage.meta import LmdbMeta
 from storage.tail_doubt import TailDoubt, read_doubt
+from storage.wal_sectors import unwritten_sectors
 from tests.storage.store_rig import entries, open_descriptors
+from tests.waiting import TIMEOUT_S
 
 RECORD_BYTES = 12 + 36 + 10  # in a frame: index and length, the record's header, the entry
 
@@ -200,3 +203,25 @@ def test_records_of_a_damaged_wal_are_found_by_index_unless_no_lap_could_hold_th
     content += stored(7, b"", wal.LAP_BYTES) + stored(7, b"")
     assert list(find_records(content, 7)) == [b"one", stored(7, b""), b""]
     assert list(find_records(stored(7, b"")[:-1], 7)) == []
+
+
+@pytest.mark.parametrize("count", [1, 5], ids=["full-lap", "large-append"])
+def test_a_checkpoint_prepares_the_next_lap_off_the_append_path(start, log_env, count):
+    journal = start()
+    append_each(journal, 1, 4)
+    journal.append(entries(5, 4 + count))  # lap 3 begins
+    journal.after_checkpoint((freed := Future()).set_result)
+    assert freed.result(TIMEOUT_S) == 4
+    path = log_env.path / "wal"
+    assert unwritten_sectors(path, wal.read_wal(path).salt, 4, path.read_bytes()[:4096])
+
+
+def test_settling_takes_over_from_a_running_checkpoint(start, log_env):
+    journal = start()
+    append_each(journal, 1, 5)
+    journal.settle()
+    assert (log_env.entries("log"), journal.checkpointed_index, start().committed_index) == (
+        5,
+        5,
+        0,
+    )

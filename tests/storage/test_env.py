@@ -14,7 +14,7 @@ from storage import env as env_module
 from storage.commit_mark import read_mark
 from storage.env import check_soundness, map_bytes_for, open_environment
 from storage.errors import CorruptionError, DiskFaultError, OutOfResourcesError, StorageError
-from storage.page_layout import KeyRange
+from storage.page_layout import KeyRange, LayoutError
 from tests.storage.store_rig import open_descriptors, overwrite
 
 GIB = 1 << 30
@@ -190,3 +190,21 @@ def test_a_failed_check_is_retried_only_beside_a_running_node(tmp_path, monkeypa
     with pytest.raises(CorruptionError, match="the file is missing"):
         check_soundness(tmp_path, live=live)
     assert clock.sleep.call_count == pauses
+
+
+def test_one_open_read_among_ended_ones_is_a_reader(log_env):
+    readers = "pid thread txnid\n1 a -\n2 b 7\n"
+    with mock.patch.object(log_env, "raw", mock.Mock(readers=lambda: readers)):
+        assert log_env.has_readers()
+
+
+def test_a_write_whose_pages_are_damaged_is_not_begun_and_blocks_no_other(log_env):
+    commit = log_env.raw.info()["last_txnid"]
+    with (
+        mock.patch.object(log_env, "check_layout", side_effect=LayoutError("bad page")) as check,
+        pytest.raises(CorruptionError, match="bad page"),
+        log_env.write(KeyRange("log")),
+    ):
+        pytest.fail("the write began")
+    check.assert_called_once_with(commit, (KeyRange("log"),))
+    overwrite(log_env, "log", b"key", b"value")

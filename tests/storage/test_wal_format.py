@@ -258,3 +258,23 @@ def test_a_frame_is_torn_only_if_the_sector_after_its_note_is_unwritten(log, pat
     content = path.read_bytes()
     path.write_bytes(content[:512] + FILLER[512:1024] + after + content[1536:])
     assert (inspect_wal(path).damage is None) == is_torn
+
+
+def test_a_frame_of_another_lap_before_unwritten_sectors_is_no_torn_write(log, path):
+    log.append(bytes(600))
+    content = path.read_bytes()
+    path.write_bytes(
+        content[:64] + frame(4, 1, bytes(600))[:448] + FILLER[512:HALF] + content[HALF:]
+    )
+    with pytest.raises(CorruptionError, match="its last blocks are damaged"):
+        read_wal(path)
+
+
+def test_reopening_makes_the_frames_durable_before_a_note_counts_the_last(path):
+    path.write_bytes(image(half(2), half(3, b"one", b"two")[:-24] + b"torn"))
+    found, flushed = Lap(3, [b"one", b"two"], 64 + 2 * 51, salt=SALT), []
+    with mock.patch.object(
+        os, "fdatasync", side_effect=lambda _: flushed.append(path.read_bytes())
+    ):
+        WriteAheadLog(path, found, proves_tears=False).close()
+    assert flushed == [image(half(2), half(3, b"one", b"two", durable=1))] * 2

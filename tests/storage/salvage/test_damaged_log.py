@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from functools import reduce
 
 import pytest
@@ -16,6 +16,7 @@ from storage.log_table import LogTable
 from storage.salvage import damaged_log
 from storage.salvage.damaged_log import DamagedLog
 from storage.salvage.log import salvage_log
+from storage.salvage.log_pages import LogPages
 from storage.tail_doubt import TailDoubt, read_doubt
 from tests.storage.store_rig import entries, open_descriptors, overwrite
 
@@ -192,3 +193,31 @@ def test_a_table_with_a_missing_key_is_copied_and_filled_from_a_freed_page(log, 
     assert (log.base[0], log.last_index, log.committed_index, log.damaged) == (2, 9, 6, set())
     assert log.sound_record(5) == record(5)
     assert (log.env.path / "data.mdb.damaged").exists()
+
+
+@pytest.mark.parametrize(
+    ("is_newest", "stated_end", "is_meta_whole", "doubt"),
+    [
+        (True, 10, True, None),
+        (True, 11, True, TailDoubt(10, 11)),
+        (True, 10, False, TailDoubt(10, 10)),
+        (True, None, True, TailDoubt(10, 9, is_unbounded=True)),
+        (False, 10, True, TailDoubt(10, 9, is_unbounded=True)),
+    ],
+)
+def test_a_copied_table_is_in_doubt_unless_its_newest_commit_counts_to_its_end(
+    salvage, monkeypatch, *, is_newest, stated_end, is_meta_whole, doubt
+):
+    monkeypatch.setattr("storage.salvage.log.has_sound_pages", lambda _: False)
+    monkeypatch.setattr("storage.salvage.log.has_newest_commit", lambda _: is_newest)
+    monkeypatch.setattr(LogPages, "stated_end", lambda _: stated_end)
+    monkeypatch.setattr(LogPages, "copy_meta", lambda _: is_meta_whole)
+    assert read_doubt(salvage(stored(10)).meta) == doubt
+
+
+def test_the_wal_fills_a_hole_of_the_table_and_a_leftover_file_is_ignored(log, salvage):
+    overwrite(log.env, "log", u64_key(5), b"damaged")
+    with closing(wal.WriteAheadLog(log.env.path / "wal.partial", wal.Lap(0, [], 64))) as leftover:
+        leftover.append(b"of an interrupted salvage")
+    log = salvage(stored(5))
+    assert (log.last_index, log.damaged, log.sound_record(5)) == (9, set(), record(5))
