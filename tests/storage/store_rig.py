@@ -9,6 +9,7 @@ import pytest
 
 from storage.data_directory import INDEX_DATABASES, LOG_DATABASES
 from storage.env import open_environment
+from storage.platform import open_files
 
 
 def entries(first, last):
@@ -27,18 +28,21 @@ def overwrite(env, database, key, record):
 
 def open_descriptors(folder):
     """The names of the files below a folder that this process has open."""
-    targets = [Path(os.path.realpath(link)) for link in Path("/proc/self/fd").iterdir()]
+    targets = open_files(os.getpid())
     return sorted(path.name for path in targets if path.is_relative_to(folder.resolve()))
 
 
 @pytest.fixture
-def flushed(monkeypatch):
-    """The paths that Python code flushes, in order."""
+def flushed(tmp_path, monkeypatch):
+    """The test's own paths that Python code flushes, in order."""
     paths = []
+
+    def flush(fd):
+        if (path := Path(f"/proc/self/fd/{fd}").readlink()).is_relative_to(tmp_path):
+            paths.append(path)
+
     for call in ("fsync", "fdatasync"):
-        monkeypatch.setattr(
-            os, call, lambda fd: paths.append(Path(f"/proc/self/fd/{fd}").readlink())
-        )
+        monkeypatch.setattr(os, call, flush)
     return paths
 
 

@@ -77,11 +77,11 @@ def test_each_frame_is_followed_by_a_note_that_counts_it_only_after_its_flush(lo
     log.append(b"one")
     assert (path.read_bytes(), flushed) == (image(half(2, b"one", durable=0), half(1)), [path])
     log.append(b"", flush=False)
-    with mock.patch.object(os, "pwrite", wraps=os.pwrite) as write:
+    with mock.patch.object(wal, "os", wraps=os) as system:
         log.note_durable()
         log.note_durable()
     assert (path.read_bytes(), flushed) == (image(half(2, b"one", b""), half(1)), [path])
-    assert (write.call_count, read_wal(path).bodies) == (1, [b"one", b""])
+    assert (system.pwrite.call_count, read_wal(path).bodies) == (1, [b"one", b""])
 
 
 def test_a_new_lap_begins_in_the_other_half_unless_this_one_is_empty(log, path, flushed):
@@ -274,7 +274,7 @@ def test_reopening_makes_the_frames_durable_before_a_note_counts_the_last(path):
     path.write_bytes(image(half(2), half(3, b"one", b"two")[:-24] + b"torn"))
     found, flushed = Lap(3, [b"one", b"two"], 64 + 2 * 51, salt=SALT), []
     with mock.patch.object(
-        os, "fdatasync", side_effect=lambda _: flushed.append(path.read_bytes())
+        wal, "flush_data", side_effect=lambda _: flushed.append(path.read_bytes())
     ):
         WriteAheadLog(path, found, proves_tears=False).close()
     assert flushed == [image(half(2), half(3, b"one", b"two", durable=1))] * 2
