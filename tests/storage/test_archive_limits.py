@@ -273,3 +273,10 @@ def test_the_archiving_command_prints_the_next_index_or_fails(
     printed = capsys.readouterr()
     assert (printed.out, bool(printed.err), lower.called) == (output, bool(status), True)
     assert open_descriptors(folder) == []
+
+
+def test_archived_entries_are_deleted_in_transactions_of_a_fixed_size(log, folder, monkeypatch):
+    monkeypatch.setattr(archive, "DELETE_ENTRIES", 3)
+    with mock.patch.object(log, "delete_prefix", wraps=log.delete_prefix) as delete:
+        stops = list(archive.archive_log(SimpleNamespace(journal=log, archive_path=folder), 9))
+    assert (stops, [call.args[0] for call in delete.mock_calls]) == ([9], [4, 7, 9])

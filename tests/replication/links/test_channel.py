@@ -9,8 +9,10 @@ from unittest import mock
 import pytest
 
 from replication.links import channel as channel_module
+from replication.links import tls
 from replication.links.channel import ChannelClosed, LinkChannel
 from replication.links.frames import DATA, HELLO, PING, FrameError, FrameReader, pack_frame
+from replication.links.peer import PeerLink
 from replication.links.port import LinkError
 from replication.links.tls import LinkSettings, TlsEndpoint
 from tests.replication.link_desk import settings_of
@@ -127,3 +129,19 @@ def test_only_the_link_of_a_replaced_peer_is_closed(endpoint, instance, reasons)
     with mock.patch("replication.links.peer.PeerLink.close") as close:
         endpoint.set_peers({"n1": ("127.0.0.1", 1), "n3": ("127.0.0.1", 3)}, {"n1": instance})
     assert [call.args[0] for call in close.mock_calls] == reasons
+
+
+def test_a_tick_that_is_late_by_a_third_of_the_silence_timeout_is_a_pause(endpoint, monkeypatch):
+    """Ticks are due every 100 ms, and the timeout is one second."""
+    clock = mock.Mock(
+        **{"monotonic_ns.side_effect": [ms * 10**6 for ms in (1000, 1433, 1867, 1967)]}
+    )
+    monkeypatch.setattr(tls, "time", clock)
+    wait = tls.threading.Event.return_value.wait
+    wait.side_effect = [False, False, False, True]
+    endpoint.links("log", ["n1"])
+    with mock.patch.multiple(PeerLink, forgive=mock.DEFAULT, watch=mock.DEFAULT) as link:
+        tls.threading.Thread.call_args.kwargs["target"]()
+    assert link["forgive"].mock_calls == [mock.call(1_867_000_000)]
+    link["watch"].assert_called_with(1_967_000_000, 200_000_000)
+    wait.assert_called_with(0.1)

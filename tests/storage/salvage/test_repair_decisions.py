@@ -248,3 +248,11 @@ def test_a_segment_is_repaired_only_if_it_exists_and_the_next_entry_is_known(nod
         for existing in ("other.gz", "log-1-9.gz"):
             (data.path / existing).touch()
         assert not repair_segment(data, data.path / name, [peer])
+
+
+def test_a_snapshot_beyond_the_log_is_evidence_that_its_end_was_lost(nodes):
+    with nodes.write("node", log=entries(1, 5)) as data:
+        write_snapshot(data.snapshots, 9)
+    with closing(DirectoryRepair(nodes.folder / "node", "c", 2)) as repair:
+        repair.skip_to_snapshot()
+        assert read_doubt(repair.log.meta) == TailDoubt(5, 9, is_unbounded=True)
