@@ -107,7 +107,7 @@ class DepositReport(msgspec.Struct, frozen=True, tag="deposit"):
 
 
 class CustodyUnavailable(NotServing):
-    """The error for a call to a custodian that answer no usable answer. It may still have acted."""
+    """The error for a call to a custodian that gave no usable answer. It may still have acted."""
 
     def __init__(self, name: str, why: str, http_status: int = 0) -> None:
         super().__init__("CUSTODY_UNAVAILABLE", f"custodian {name} gave no usable answer: {why}")
