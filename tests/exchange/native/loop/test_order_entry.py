@@ -1,0 +1,272 @@
+"""How a primary's loop fills its entries: Python's queue, sessions' turns, rates and timers."""
+
+from __future__ import annotations
+
+import time
+from bisect import bisect_left
+
+import pytest
+
+from exchange.model.command import CancelOrder
+from exchange.model.units import NS_PER_S
+from exchange.model.wire.codec import encode_command, encode_entry
+from exchange.node.market.member_rates import RateMeters
+from exchange.rpc.access.access_log import ROW
+from exchange.sequencer.latency import BOUNDS_NS, STAGES
+from tests.exchange.native.loop.login import Login
+from tests.exchange.native.loop.primary import Primary, new_market
+from tests.exchange.native.loop.sockets import KIB, needs_loop
+from tests.ouch_rig import enter
+from tests.waiting import TIMEOUT_S, until
+
+pytestmark = needs_loop
+COMMAND = CancelOrder(1, 0, "request", "unknown")
+HOUR_S = 3600
+HOUR_NS = HOUR_S * NS_PER_S
+COMMAND_BYTES_MAX = 96
+"""The room that an entry must have for each OUCH command."""
+
+
+def orders(name, count):
+    return [enter(f"{name}{number}") for number in range(count)]
+
+
+def test_submissions_share_an_entry_in_the_format_of_the_codec(stack):
+    primary, record = Primary(stack), encode_command(COMMAND)
+    first = primary.in_flight
+    primary.loop.submit(record * 2, 2)
+    primary.step(COMMAND)
+
+    epoch, ts_ns = primary.copy.engine.epoch + 1, primary.copy.now_ns
+    assert primary.append.entries == [
+        encode_entry(first.log_index + 1, epoch, ts_ns, 3, record * 3)
+    ]
+
+
+@pytest.mark.parametrize("excess", [0, 1])
+@pytest.mark.parametrize(
+    ("limits", "size", "count"),
+    [
+        ({"entry_commands": 10}, 0, 5),
+        ({"entry_bytes": 1000}, 500, 0),
+        ({"entry_bytes": 1000 * KIB}, 127 * KIB // 2, 0),  # an entry must fit one flush
+    ],
+)
+def test_pythons_queue_may_take_half_an_entry(stack, limits, size, count, excess):
+    primary = Primary(stack, **limits)
+    first = (100, 0) if size else (0, 2)
+    primary.loop.submit(bytes(first[0]), first[1])
+    if size:
+        primary.loop.submit(bytes(size - first[0] + excess), 0)
+    else:
+        primary.loop.submit(b"", count - first[1] + excess)
+
+    assert primary.end_reason() == "large batches" * excess
+
+
+def test_sessions_take_turns_of_a_limited_length(stack):
+    primary = Primary(stack, session_commands=2, entry_commands=3)
+    alice, bob = Login(primary), Login(primary, "bob")
+    for login in (alice, bob):
+        assert login.try_lend(b"".join(orders("o", 4)))
+    a, b = alice.records(*orders("o", 4)), bob.records(*orders("o", 4))
+
+    assert primary.advance() == [a[0], a[1], b[0]]
+    assert primary.advance() == [a[2], a[3], b[1]]
+    assert primary.advance() == [b[2], b[3]]
+
+
+def test_a_session_keeps_its_turn_when_the_entry_is_full(stack):
+    primary = Primary(stack, entry_commands=2)
+    alice, bob = Login(primary), Login(primary, "bob")
+    assert alice.try_lend(b"".join(orders("o", 3)))
+    assert bob.try_lend(enter("b"))
+
+    assert primary.advance() == alice.records(*orders("o", 2))
+    assert primary.advance() == bob.records(enter("b")) + alice.records(enter("o2"))
+    assert primary.page().returned == []
+
+
+@pytest.mark.parametrize(("missing", "count"), [(0, 3), (1, 2)])
+def test_a_session_gets_the_bytes_that_pythons_commands_leave(stack, missing, count):
+    used = len(encode_command(COMMAND))
+    primary = Primary(stack, entry_bytes=used + 3 * COMMAND_BYTES_MAX - missing)
+    alice = Login(primary)
+    assert alice.try_lend(b"".join(orders("o", 4)))
+
+    assert primary.step(COMMAND)[1:] == alice.records(*orders("o", count))
+
+
+def test_python_gets_a_session_for_whose_commands_no_entry_has_room(stack):
+    primary = Primary(stack, entry_bytes=COMMAND_BYTES_MAX - 1)
+    alice = Login(primary)
+    assert alice.try_lend(enter("a"))
+
+    assert primary.step() == []
+    assert primary.page().returned == [(1, alice.id, 0)]
+
+
+def test_a_session_is_not_read_while_its_input_waits(stack):
+    primary = Primary(stack, session_commands=1)
+    alice = Login(primary).lend()
+    alice.send(enter("a") + enter("b") + enter("c"))
+    primary.step()
+    alice.send(enter("d"))
+    assert primary.step() == alice.records(enter("b"))
+    primary.loop.recall(alice.id)
+
+    assert alice.session.take_back()[0] == enter("c")
+    assert alice.wire.read() == (enter("d"), True)
+    assert primary.step() == []
+
+
+def test_a_member_over_its_rate_goes_to_python_and_another_does_not(stack):
+    primary = Primary(stack, command_s=HOUR_S, burst_s=2.5 * HOUR_S)
+    alice, bob = Login(primary).lend(), Login(primary, "bob").lend()
+    for name, count in (("a", 2), ("b", 1)):
+        alice.send(b"".join(orders(name, count)))
+        assert primary.step() == alice.records(*orders(name, count))
+    alice.send(enter("over"))
+    bob.send(enter("first"))
+
+    assert primary.step() == bob.records(enter("first"))
+    assert primary.page().returned == [(3, alice.id, 0)]
+    assert round(primary.context.charge(alice.member_id, time.monotonic(), 0) / HOUR_S) == 3
+
+
+def test_the_rate_meters_equal_pythons(stack):
+    native, python = Primary(stack).context, RateMeters()
+    charges = [
+        (1, 10, 2),
+        (1, 11, 0.5),
+        (-1, 11, 4),
+        (1, 12, 0),
+        (1, 20, 0),
+        (1, 12, 0),
+        (1, 20, 1),
+    ]
+
+    for meter, now_s, cost_s in [*charges, (1, 20, 0), (-1, 12, 0)]:
+        assert native.charge(meter, now_s, cost_s) == python.charge(meter, now_s, cost_s)
+
+
+def latencies(primary):
+    """Bucket counts, sum, minimum and maximum, by stage or member id."""
+    rows = primary.context.take_latencies()
+    return {STAGES[key] if key < 0 else key: rest for key, *rest in rows}
+
+
+def test_an_entrys_stages_add_up_to_the_latency_of_its_orders(stack):
+    primary = Primary(stack)
+    alice = Login(primary).lend()
+    primary.set_time(primary.copy.now_ns + HOUR_NS)
+    before_ns = time.monotonic_ns()
+    alice.send(b"".join(orders("o", 3)))
+    primary.step(COMMAND)
+    head = primary.in_flight
+    primary.step()
+    page, found = primary.page(), latencies(primary)
+
+    times = page.entries[-1][0][-1]
+    assert [before_ns, *times] == sorted([before_ns, *times])
+    assert set(found) == {*STAGES, alice.member_id}
+    for counts, sum_ns, min_ns, max_ns in found.values():
+        assert (len(counts), counts[bisect_left(BOUNDS_NS, min_ns)]) == (len(BOUNDS_NS) + 1, 3)
+        assert (sum(counts), sum_ns, max_ns) == (3, 3 * min_ns, min_ns)
+    queue, log, replicate, match, reply, total = (found[stage][-1] for stage in STAGES)
+    assert [log, replicate, match] == [times[at + 1] - times[at] for at in range(3)]
+    assert queue + log + replicate + match + reply == total <= time.monotonic_ns() - before_ns
+    assert found[alice.member_id] == found["queue"]
+    row = head.log_index, head.ts_ns, head.ts_ns - queue, alice.id, 1, 3
+    assert list(ROW.iter_unpack(page.access_rows)) == [row]
+
+
+def test_a_histogram_has_all_orders_since_it_was_taken_and_none_of_pythons(stack):
+    primary = Primary(stack)
+    alice = Login(primary).lend()
+    primary.step(COMMAND)
+    primary.step()
+    assert latencies(primary) == {}
+    for token in "ab":
+        alice.send(enter(token))
+        primary.step()
+    primary.step()
+
+    for counts, sum_ns, min_ns, max_ns in latencies(primary).values():
+        assert (sum(counts), sum_ns, min(min_ns, max_ns)) == (2, min_ns + max_ns, min_ns)
+    assert latencies(primary) == {}
+
+
+def test_log_time_follows_the_clock_but_never_falls(stack):
+    primary = Primary(stack)
+    later_ns = primary.copy.now_ns + HOUR_NS
+    primary.set_time(later_ns)
+    primary.step()
+    ts_ns = primary.in_flight.ts_ns
+    assert later_ns <= ts_ns < later_ns + HOUR_NS
+
+    for unix_ns in (later_ns - HOUR_NS, -HOUR_NS):
+        primary.set_time(unix_ns)
+        primary.step()
+        assert primary.in_flight.ts_ns == ts_ns
+
+
+def test_a_timer_that_falls_due_gets_an_empty_entry(stack):
+    market = new_market()
+    due_ns = market.now_ns + HOUR_NS
+    market.submit("alice", "ABC", "buy", 1, 90, "gtd", expire_ns=due_ns)
+    primary = Primary(stack, market)
+    primary.set_time(due_ns)
+
+    assert primary.advance() == []
+    assert primary.in_flight.ts_ns >= due_ns
+
+
+def test_input_without_a_command_makes_no_entry(stack):
+    primary = Primary(stack)
+    alice = Login(primary).lend()
+    alice.send(enter("for Python", stock="XYZ"))
+    primary.commit()
+    until(lambda: primary.page().returned)
+    primary.loop.submit(encode_command(COMMAND), 1)
+
+    assert primary.proposed() == [encode_command(COMMAND)]
+
+
+def test_a_primary_without_a_lease_proposes_nothing(stack):
+    primary = Primary(stack)
+    primary.loop.renew(0, 0, 0)
+    primary.loop.submit(b"", 0)
+    primary.commit()
+
+    assert primary.running.result(TIMEOUT_S) == []
+    assert (primary.end_reason(), primary.follower.drain()) == ("no lease", b"")
+    assert primary.loop.remainder() == (1, primary.copy.now_ns, None, b"")
+
+
+def test_python_continues_with_the_entry_that_a_grant_leaves_in_flight(stack):
+    primary = Primary(stack)
+    alice = Login(primary).lend()
+    alice.send(b"".join(orders("o", 2)))
+    primary.step(COMMAND)
+    primary.loop.end("recalled")
+    primary.running.result(TIMEOUT_S)
+    submissions, ts_ns, draft, rows = primary.loop.remainder()
+
+    head = primary.in_flight
+    assert (submissions, ts_ns) == (3, head.ts_ns)
+    assert draft[:5] == (head.log_index, head.ts_ns, *primary.append.entries, 3, 1)
+    assert [row[3:] for row in ROW.iter_unpack(rows)] == [(alice.id, 1, 2)]
+    assert primary.page().returned == [(1, alice.id, 2)]
+    assert not alice.try_lend()
+
+
+def test_an_entry_that_the_engine_refuses_ends_the_grant_with_a_fault(stack):
+    primary = Primary(stack)
+    alice = Login(primary).lend()
+    primary.loop.submit(encode_command(COMMAND), 2)
+    primary.advance()
+    primary.commit()
+
+    assert "the engine did not apply entry" in str(primary.running.exception(TIMEOUT_S))
+    assert (primary.end_reason(), primary.page().returned) == ("a fault", [(1, alice.id, 0)])

@@ -1,0 +1,300 @@
+"""Which OUCH requests and reports the loop handles, and that it handles them as Python does."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec import structs
+
+from exchange.model import command as c
+from exchange.model.enums import OrderFlag
+from exchange.model.orders.terms import OrderTerms
+from exchange.model.wire.codec import decode_command, decode_command_record
+from exchange.native.loop import LOOP
+from exchange.protocols.ouch import CAPACITIES, MARKET_HOURS, MARKET_PRICE
+from tests.exchange.native.loop.login import PREFIX, Login
+from tests.exchange.native.loop.primary import Primary, new_market
+from tests.exchange.native.loop.sockets import needs_loop
+from tests.ouch_rig import cancel, enter, frame, modify, replace
+
+pytestmark = needs_loop
+PRICE = 100_0000
+HEARTBEAT = frame(b"", b"R")
+
+
+def rest(market, token, flags=0, **terms):
+    """Enter an order of Alice's with the capacity that `enter` gives."""
+    terms |= {"cl_ord_id": PREFIX + token, "flags": flags | CAPACITIES[b"P"]}
+    assert not market.submit("alice", "ABC", "buy", 10, 90, **terms).reason
+
+
+@pytest.fixture
+def primary(stack):
+    """Alice has orders of several kinds, each with its token. Bob offers 4 shares at 101."""
+    market = new_market()
+    market.submit("bob", "ABC", "sell", 4, 101)
+    for token in ("open", "done", "former"):
+        rest(market, token)
+    rest(market, "hidden", OrderFlag.HIDDEN)
+    rest(market, "post", OrderFlag.POST_ONLY)
+    rest(market, "gtc", tif="gtc")
+    rest(market, "stop", stop_price=200)
+    market.cancel("alice", PREFIX + "done")
+    market.replace("alice", PREFIX + "former", 5, cl_ord_id=PREFIX + "present")
+    return Primary(stack, market)
+
+
+@pytest.fixture
+def alice(primary):
+    return Login(primary).lend()
+
+
+def padded(*tokens):
+    return sorted(token.encode().ljust(14) for token in tokens)
+
+
+def test_requests_become_pythons_records_and_events_its_packets(primary, alice):
+    rounds = [
+        [
+            enter("a"),
+            enter("b", shares=4, price=101_0000),
+            enter("fourteen-bytes", price=PRICE - 100),
+        ],
+        [replace("a", "c", 20, PRICE + 100), cancel("fourteen-bytes"), cancel("unknown")],
+        [enter("off the tick", price=PRICE + 1), replace("c", "d", 5, PRICE + 1), enter("b")],
+        [replace("unknown", "e", 5, PRICE), cancel("open")],
+    ]
+    for packets in rounds:
+        alice.send(HEARTBEAT.join(packets))
+        assert primary.step() == alice.records(*packets)
+    primary.step()
+    page, received = primary.page(), alice.received()
+
+    assert received == alice.expected(page)
+    assert {packet[3:4] for packet in received} == {b"A", b"E", b"U", b"C", b"J"}
+    assert (page.returned, page.packets_sent) == ([], [(alice.id, len(received))])
+
+
+def test_a_packet_is_read_with_its_last_byte(primary, alice):
+    packet = enter("a")
+    for part in (packet[:1], packet[1:2], packet[2:-1]):
+        alice.send(part)
+        assert primary.step() == []
+    alice.send(packet[-1:])
+
+    assert primary.step() == alice.records(packet)
+
+
+FOR_PYTHON = {
+    "the head of a long packet": (51).to_bytes(2),
+    "an empty packet": bytes(2),
+    "a logout": frame(b"", b"O"),
+    "another packet type": frame(cancel("open")[3:], b"+"),
+    "a short message": frame(b"X"),
+    "a long cancel": frame(cancel("open")[3:] + b"\0"),
+    "a short replace": frame(replace("open", "new", 5, PRICE)[3:-1]),
+    "another type with a cancel's size": frame(b"Z" + cancel("open")[4:]),
+    "another type with a replace's size": frame(b"Z" + replace("open", "new", 5, PRICE)[4:]),
+    "a blank token": cancel(""),
+    "an unprintable token": cancel("a\x01"),
+    "a reduction": cancel("open", 5),
+    "a modify": modify("open", "B", 5),
+    "a market order": enter("new", price=MARKET_PRICE),
+    "an order without a template": enter("new", stock="XYZ"),
+    "a cancel of a replaced token": cancel("former"),
+    "a replace without a new token": replace("open", "", 5, PRICE),
+    "a replace without shares": replace("open", "new", 0, PRICE),
+    "a replace without a price": replace("open", "new", 5, 0),
+    "a replace at the market": replace("open", "new", 5, MARKET_PRICE),
+}
+
+
+@pytest.mark.parametrize("name", FOR_PYTHON)
+def test_the_session_returns_to_python_with_an_unusual_packet_unread(primary, alice, name):
+    alice.send(enter("first") + FOR_PYTHON[name])
+
+    assert primary.step() == alice.records(enter("first"))
+    assert primary.page().returned == [(1, alice.id, 1)]
+    assert alice.session.take_back() == (FOR_PYTHON[name], 0, [], b"")
+
+
+@pytest.mark.parametrize(
+    ("token", "terms", "is_native"),
+    [
+        ("open", {}, True),
+        ("open", {"display": "A"}, True),
+        ("open", {"tif": MARKET_HOURS}, True),
+        ("hidden", {"display": "N"}, True),
+        ("post", {"display": "P"}, True),
+        ("unknown", {}, True),
+        ("open", {"tif": MARKET_HOURS - 1}, False),
+        ("open", {"min_qty": 1}, False),
+        ("open", {"display": "N"}, False),
+        ("unknown", {"display": "?"}, False),
+        ("hidden", {}, False),
+        ("gtc", {}, False),
+        ("stop", {}, False),
+    ],
+)
+def test_a_strict_session_leaves_a_replace_of_other_terms_to_python(
+    primary, token, terms, is_native
+):
+    alice, packet = Login(primary, strict=True).lend(), replace(token, "new", 5, PRICE, **terms)
+    alice.send(packet)
+
+    assert primary.step() == alice.records(packet) * is_native
+    assert bool(primary.page().returned) != is_native
+
+
+CHANGE = replace("open", "new", 5, PRICE)
+ENTER_AND_CHANGE = [enter("a"), replace("a", "b", 5, PRICE)]
+
+
+@pytest.mark.parametrize(
+    ("mode", "packets", "waits"),
+    [
+        ("plain", [CHANGE, cancel("new")], True),
+        ("plain", [replace("open", "new", 5, PRICE + 1), cancel("open")], True),
+        ("plain", [CHANGE, cancel("gtc")], False),
+        ("plain", ENTER_AND_CHANGE, False),
+        ("strict", ENTER_AND_CHANGE, True),
+        ("checked", ENTER_AND_CHANGE, True),
+        ("strict", [cancel("open"), CHANGE], True),
+        ("strict", [enter("a"), cancel("a")], False),
+        ("strict", [enter("a"), CHANGE], False),
+    ],
+)
+def test_a_request_waits_for_an_earlier_one_that_could_change_its_lookup(
+    primary, mode, packets, waits
+):
+    alice = Login(primary, strict=mode == "strict").lend(checks_replaces=mode == "checked")
+    alice.send(b"".join(packets))
+    first, second = alice.records(*packets)
+
+    entries = [[first], [second]] if waits else [[first, second], []]
+    assert [primary.step(), primary.step()] == entries
+
+
+def test_a_checked_replace_is_ignored_only_if_its_order_is_gone(primary):
+    alice = Login(primary).lend(checks_replaces=True)
+    alice.send(replace("done", "unused", 5, PRICE) + CHANGE)
+
+    assert primary.step() == alice.records(CHANGE)
+    assert primary.in_flight.command_count == 1
+
+
+def test_a_replace_of_a_token_whose_own_replace_failed_is_ignored_until_it_is_entered(
+    primary, alice
+):
+    alice.send(replace("unknown", "a", 5, PRICE))
+    primary.step()
+    alice.send(replace("a", "ignored", 5, PRICE) + b"".join(ENTER_AND_CHANGE))
+
+    first, second = alice.records(*ENTER_AND_CHANGE)
+    assert [primary.step(), primary.step()] == [[first], [second]]
+
+
+def test_python_gets_the_cancel_count_and_the_tokens_that_may_name_no_order(primary, alice):
+    alice.send(CHANGE + replace("unknown", "refused", 5, PRICE) + cancel("gtc"))
+    primary.step()
+    primary.step(c.ReplaceOrder(alice.member_id, 0, 4, 0, PREFIX + "newer", PREFIX + "new"))
+    primary.step()
+    assert primary.page().returned == []
+    primary.loop.recall(alice.id)
+    _, cancels, doubtful, _ = alice.session.take_back()
+
+    assert (cancels, sorted(doubtful)) == (1, padded("open", "new", "unknown", "refused"))
+    assert alice.session.take_back()[2] == []
+
+
+def test_a_later_loan_goes_on_with_pythons_count_of_cancels(primary):
+    alice = Login(primary)
+    alice.requests.cancels = 7
+    alice.session.prepare(cancel("open"), 7, False)
+    assert primary.loop.lend(alice.session, alice.wire)
+
+    assert primary.step() == alice.records(cancel("open"))
+
+
+def test_python_makes_a_missing_report_template_and_reports_the_whole_entry(primary):
+    alice = Login(primary)
+    keys = set(alice.reports.template)
+    alice.reports.template.cache_clear()
+    alice.lend().send(cancel("open") + enter("a") + cancel("gtc"))
+    primary.step()
+    primary.step()
+
+    assert (alice.received(), primary.page().returned) == ([], [(1, alice.id, 3)])
+    assert alice.session.take_back()[3] in keys
+
+
+def renamed(order, cl_ord_id, **changes):
+    return structs.replace(order, cl_ord_id=cl_ord_id, **changes)
+
+
+LONG_ID = PREFIX + "x" * 15
+
+
+@pytest.mark.parametrize(
+    "name", ["renamed", "adopted", "long id", "long id, rejected", "with terms", "refused"]
+)
+def test_an_unusual_event_of_the_login_is_left_to_python(primary, alice, name):
+    member_id = alice.member_id
+    [record] = alice.records(enter("a"))
+    plain = decode_command(decode_command_record(record))
+    commands = {
+        "renamed": [c.ReplaceOrder(member_id, 0, 5, 0, "from FIX", PREFIX + "open")],
+        "adopted": [
+            renamed(plain, "from FIX"),
+            c.ReplaceOrder(member_id, 0, 5, 0, PREFIX + "a", "from FIX"),
+        ],
+        "long id": [renamed(plain, LONG_ID)],
+        "long id, rejected": [renamed(plain, LONG_ID, order_qty=0)],
+        "with terms": [c.NewOrderWithTerms(plain, OrderTerms(display_qty=1))],
+        "refused": [c.ReplaceOrder(member_id, 0, -1, 0, "from FIX", PREFIX + "open")],
+    }[name]
+    primary.step(*commands)
+    primary.step()
+
+    assert (alice.received(), primary.page().returned) == ([], [(1, alice.id, 0)])
+
+
+def test_the_replace_of_an_order_with_terms_is_left_to_python(stack):
+    market = new_market()
+    rest(market, "open", display_qty=2)
+    primary = Primary(stack, market)
+    alice = Login(primary).lend()
+    alice.send(CHANGE)
+    primary.step()
+    primary.step()
+
+    assert (alice.received(), primary.page().returned) == ([], [(1, alice.id, 1)])
+
+
+def test_two_members_with_one_prefix_each_get_only_their_own_reports(primary, alice):
+    bob = Login(primary, "bob").lend()
+    rounds = [
+        (alice, enter("a") + enter("bad", price=PRICE + 1)),
+        (alice, replace("a", "b", 9, PRICE) + replace("open", "bad too", 5, PRICE + 1)),
+        (bob, enter("a", "S", 4)),
+        (alice, cancel("b") + cancel("unknown")),
+    ]
+    for login, packets in rounds:
+        login.send(packets)
+        primary.step()
+    primary.step()
+    page = primary.page()
+
+    assert page.returned == []
+    assert alice.received() == alice.expected(page)
+    assert bob.messages() == [("A", "a"), ("E", "a")]
+
+
+def test_a_session_is_not_for_python_to_use_while_it_is_lent(alice):
+    with pytest.raises(RuntimeError, match="the session is lent"):
+        alice.session.take_back()
+
+
+def test_a_prefix_has_at_most_12_characters():
+    LOOP.OuchSession().open(1, 1, "ouch:sixsix:", False)
+    with pytest.raises(ValueError, match="at most 12"):
+        LOOP.OuchSession().open(1, 1, "ouch:seven77:", False)
