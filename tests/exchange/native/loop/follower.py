@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from concurrent.futures import ThreadPoolExecutor
 from itertools import accumulate
 
 from exchange.native.loop import new_loop
@@ -17,6 +16,7 @@ from tests.exchange.native.loop.primary import (
     next_message,
 )
 from tests.exchange.native.loop.sockets import KIB, Peer
+from tests.exchange.native.loop.threads import NativeThread
 
 GRANT = NativeGrant(False, m.encode_head(*AUTHORITY), [], [SYNC_ID], 0, GENESIS_DIGEST, 0)
 
@@ -29,11 +29,13 @@ class Follower:
         self.wal = memory_wal(stack)._replace(**wal_position)
         self.index, self.digest = 0, GENESIS_DIGEST
         self.loop.begin(GRANT, [self.peer.wire], self.wal)
-        stack.callback(self.loop.end, "the test is over")
+        stack.callback(self._end)
+
+    def _end(self):
+        self.loop.end("the test is over")
 
     def run(self):
-        self.running = self.stack.enter_context(ThreadPoolExecutor(1)).submit(self.loop.run)
-        self.stack.callback(self.loop.end, "the test is over")
+        self.thread = NativeThread(self.stack, self.loop.run, self._end)
         return self
 
     def next_append(self, *entries):

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import os
 import time
-from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 from exchange.feeds.refdata.directory import Directory
@@ -25,10 +24,11 @@ from exchange.node.market.native_path import MarketSettings
 from exchange.sim import Market
 from replication.links.frames import DATA, FRAME_OVERHEAD, pack_frame
 from replication.protocol import messages as m
-from replication.protocol.native_grant import NativeGrant
+from replication.protocol.native_grant import GrantProgress, NativeGrant
 from storage.format import GENESIS_DIGEST
 from storage.journal import WalLoan
 from tests.exchange.native.loop.sockets import MIB, Peer, is_readable
+from tests.exchange.native.loop.threads import NativeThread
 
 AUTHORITY = 7, 1, 1, "a"
 SYNC_ID = 1
@@ -99,8 +99,7 @@ class Primary:
         self.loop.free_lap(1000)
         self.loop.renew(FOREVER_NS, 0, 0)
         self.loop.submit(b"", 0)
-        self.running = stack.enter_context(ThreadPoolExecutor(1)).submit(self.loop.run)
-        stack.callback(self.loop.end, "the test is over")
+        self.thread = NativeThread(stack, self.loop.run, lambda: self.loop.end("the test is over"))
         self.proposed()
 
     @property
@@ -136,5 +135,5 @@ class Primary:
     def calls_python(self):
         return is_readable(self.loop.ring_fd())
 
-    def end_reason(self):
-        return self.loop.take_progress()[0][-1]
+    def progress(self):
+        return GrantProgress(*self.loop.take_progress()[0])

@@ -115,6 +115,16 @@ def test_a_lane_without_a_valid_permit_goes_to_python(stack, reason):
     assert (primary.step(), link.passed()) == ([], [records(order("a"))])
 
 
+@pytest.mark.parametrize("session_id", [0, 1])
+def test_without_a_session_python_checks_the_price_of_a_scaled_instrument(stack, session_id):
+    primary, link = linked(stack)
+    link.gateways.set_instrument(1, "ABC", True)
+    link.permit(ALICE, session_id=session_id)
+    link.send(records(order("a")))
+
+    assert (len(primary.step()), len(link.passed())) == ((1, 0) if session_id else (0, 1))
+
+
 @pytest.mark.parametrize(("namespace", "is_routine"), [(ns.MARKS, True), ("keys", False)])
 def test_a_changed_record_ends_older_permits_unless_it_is_routine(stack, namespace, is_routine):
     primary, link = linked(stack)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import socket
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -24,6 +23,7 @@ from tests.exchange.native.loop.sockets import (
     needs_loop,
     wait_readable,
 )
+from tests.exchange.native.loop.threads import NativeThread
 from tests.waiting import TIMEOUT_S, until
 
 pytestmark = needs_loop
@@ -53,8 +53,7 @@ class Line:
         usual = _Settings(SESSION, kinds, options, *target, keeps_packets=False)
         self.relay = LOOP.ItchRelay()
         self.relay.open(self.reader, usual._replace(**settings), *queues, phases)
-        stack.enter_context(ThreadPoolExecutor(1)).submit(self.relay.run)
-        stack.callback(self.relay.stop)
+        self.thread = NativeThread(stack, self.relay.run, self.relay.stop)
 
     @property
     def next_sequence(self):
@@ -105,6 +104,17 @@ def test_messages_share_as_few_packets_as_hold_them(stack, payload_bytes, counts
         for start, count in zip(starts, counts, strict=True)
     ]
     assert line.relay.take_page() == ([batch], False, "", 1, FIRST + 3, packets, 0)
+
+
+def test_batches_that_arrive_together_share_a_packet(stack):
+    line = Line(stack)
+    seq, sequence = line.history.seq, line.next_sequence
+    for _ in range(2):
+        line.publish()
+    line.relay.resume(seq, sequence, line.feed.symbol_table)
+
+    assert MoldPacket.decode(*line.packets(1)) == (SESSION, FIRST, line.messages)
+    until(line.thread.is_asleep)
 
 
 def test_the_relay_starts_with_the_books_of_the_feed(stack):
@@ -163,6 +173,7 @@ def test_the_link_is_not_read_while_64_mib_wait_for_python(stack):
     for _ in range(16):
         line.relayed(size=4 * MIB)
     held_back = line.publish()
+    until(line.thread.is_asleep)
 
     assert len(line.relay.take_page()[0]) == 16
     until(lambda: line.relay.next_sequence() == line.next_sequence)

@@ -96,7 +96,7 @@ def test_the_grant_ends_when_an_ack_cannot_be_queued(stack):
     follower = Follower(stack, Peer(stack, queue_bytes=1))
     follower.deliver(follower.next_append(b"one"))
 
-    assert follower.run().running.result(TIMEOUT_S) == []
+    assert follower.run().thread.result() == []
     assert follower.progress().ended == "a link closed"
 
 

@@ -7,7 +7,8 @@ from bisect import bisect_left
 
 import pytest
 
-from exchange.model.command import CancelOrder
+from exchange.model.command import CancelOrder, NewOrder
+from exchange.model.enums import OrdType, Side, TimeInForce
 from exchange.model.units import NS_PER_S
 from exchange.model.wire.codec import encode_command, encode_entry
 from exchange.node.market.member_rates import RateMeters
@@ -17,7 +18,7 @@ from tests.exchange.native.loop.login import Login
 from tests.exchange.native.loop.primary import Primary, new_market
 from tests.exchange.native.loop.sockets import KIB, needs_loop
 from tests.ouch_rig import enter
-from tests.waiting import TIMEOUT_S, until
+from tests.waiting import until
 
 pytestmark = needs_loop
 COMMAND = CancelOrder(1, 0, "request", "unknown")
@@ -61,7 +62,7 @@ def test_pythons_queue_may_take_half_an_entry(stack, limits, size, count, excess
     else:
         primary.loop.submit(b"", count - first[1] + excess)
 
-    assert primary.end_reason() == "large batches" * excess
+    assert primary.progress().ended == "large batches" * excess
 
 
 def test_sessions_take_turns_of_a_limited_length(stack):
@@ -222,6 +223,17 @@ def test_a_timer_that_falls_due_gets_an_empty_entry(stack):
     assert primary.in_flight.ts_ns >= due_ns
 
 
+def test_the_loop_learns_of_a_timer_from_the_entry_that_sets_it(stack):
+    primary = Primary(stack)
+    due_ns, market = primary.copy.now_ns + HOUR_NS, primary.copy
+    ids = market.member_id("alice"), market.account_id("alice"), 1
+    terms = Side.BUY, OrdType.LIMIT, TimeInForce.GTD, 0, 0, 1, 90 * 10**9
+    primary.step(NewOrder(*ids, *terms, due_ns, "timed"))
+    primary.set_time(due_ns)
+
+    assert primary.advance() == []
+
+
 def test_input_without_a_command_makes_no_entry(stack):
     primary = Primary(stack)
     alice = Login(primary).lend()
@@ -239,8 +251,8 @@ def test_a_primary_without_a_lease_proposes_nothing(stack):
     primary.loop.submit(b"", 0)
     primary.commit()
 
-    assert primary.running.result(TIMEOUT_S) == []
-    assert (primary.end_reason(), primary.follower.drain()) == ("no lease", b"")
+    assert primary.thread.result() == []
+    assert (primary.progress().ended, primary.follower.drain()) == ("no lease", b"")
     assert primary.loop.remainder() == (1, primary.copy.now_ns, None, b"")
 
 
@@ -250,7 +262,7 @@ def test_python_continues_with_the_entry_that_a_grant_leaves_in_flight(stack):
     alice.send(b"".join(orders("o", 2)))
     primary.step(COMMAND)
     primary.loop.end("recalled")
-    primary.running.result(TIMEOUT_S)
+    primary.thread.result()
     submissions, ts_ns, draft, rows = primary.loop.remainder()
 
     head = primary.in_flight
@@ -268,5 +280,6 @@ def test_an_entry_that_the_engine_refuses_ends_the_grant_with_a_fault(stack):
     primary.advance()
     primary.commit()
 
-    assert "the engine did not apply entry" in str(primary.running.exception(TIMEOUT_S))
-    assert (primary.end_reason(), primary.page().returned) == ("a fault", [(1, alice.id, 0)])
+    with pytest.raises(RuntimeError, match="the engine did not apply entry"):
+        primary.thread.result()
+    assert (primary.progress().ended, primary.page().returned) == ("a fault", [(1, alice.id, 0)])

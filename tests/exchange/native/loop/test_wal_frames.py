@@ -13,7 +13,7 @@ from storage.wal import HALF_BYTES
 from tests.exchange.native.loop.follower import Follower
 from tests.exchange.native.loop.primary import next_message
 from tests.exchange.native.loop.sockets import Peer, needs_loop
-from tests.waiting import TIMEOUT_S, until
+from tests.waiting import until
 
 pytestmark = needs_loop
 ENTRY = b"entry"
@@ -62,7 +62,7 @@ def test_a_lap_has_its_head_its_frames_and_a_note_that_counts_them(stack, lap):
 def test_the_note_that_is_written_with_a_frame_counts_only_the_earlier_ones(stack):
     follower = Follower(stack, Peer(stack, queue_bytes=1), frames=4, end=1000)
     follower.deliver(follower.next_append(ENTRY))
-    follower.run().running.result(TIMEOUT_S)  # the grant ends at the Ack
+    follower.run().thread.result()  # the grant ends at the Ack
     [(_, frames, end, *_)] = written(follower)
 
     assert (frames, os.pread(follower.wal.fd, 999, end)) == (5, note(2, 4, follower.wal.salt))
@@ -105,7 +105,7 @@ def test_an_entry_waits_for_a_free_lap_and_is_pythons_if_the_grant_ends(stack, i
         assert next_message(follower.peer).durable_index == 1
     follower.loop.end("recalled")
 
-    assert follower.running.result(TIMEOUT_S) == [(1, ENTRY)] * (not is_freed)
+    assert follower.thread.result() == [(1, ENTRY)] * (not is_freed)
 
 
 def test_each_encrypted_record_has_a_nonce_of_its_own(stack):

@@ -1,0 +1,91 @@
+"""The loop's thread: it sleeps when it can do nothing, and others go on while it is blocked."""
+
+from __future__ import annotations
+
+import pytest
+
+from exchange.model.command import CancelOrder
+from exchange.model.wire.codec import encode_command
+from replication.protocol import messages as m
+from tests.exchange.native.loop.follower import Follower
+from tests.exchange.native.loop.gateways import linked, order, records
+from tests.exchange.native.loop.login import Login
+from tests.exchange.native.loop.primary import SYNC_ID, Primary, link_frame
+from tests.exchange.native.loop.sockets import needs_loop
+from tests.ouch_rig import enter
+from tests.waiting import until
+
+pytestmark = needs_loop
+RECORD = encode_command(CancelOrder(1, 0, "request", "unknown"))
+
+
+def answer_last_entry(primary):
+    primary.page()
+    primary.commit()
+    until(lambda: primary.page().entries)
+
+
+def test_an_idle_follower_sleeps(stack):
+    follower = Follower(stack).run()
+    follower.replicate(b"entry")
+
+    until(follower.thread.is_asleep)
+
+
+def test_an_idle_primary_sleeps_although_pythons_session_has_input(stack):
+    primary, _ = linked(stack)
+    alice = Login(primary).lend()
+    primary.loop.recall(alice.id)
+    alice.send(enter("a"))
+    answer_last_entry(primary)
+    until(primary.thread.is_asleep)
+    primary.loop.look_again()
+
+    until(primary.thread.is_asleep)
+
+
+@pytest.mark.parametrize("obstacle", ["an entry in flight", "a full ring"])
+def test_a_primary_sleeps_while_waiting_commands_cannot_enter_the_log(stack, obstacle):
+    primary, link = linked(stack, entry_commands=2)
+    alice, bob = Login(primary).lend(), Login(primary, "bob")
+    for _ in range(1022 if obstacle == "a full ring" else 0):
+        primary.step()
+    link.send(records(order("a")) + records(order("b")))
+    primary.step()
+    alice.send(enter("c"))
+    assert bob.try_lend(enter("d"))
+    if obstacle == "a full ring":
+        primary.commit()
+        until(link.frames)
+
+    until(primary.thread.is_asleep)
+
+
+def hear_heartbeat_answer(primary, echo_ns):
+    append = primary.append
+    ack = SYNC_ID, append.prev_index + 1, append.last_digest, echo_ns, 0
+    primary.follower.send(link_frame(m.Ack(*ack)))
+    until(lambda: primary.progress().heard == [ack])
+
+
+def test_no_entry_is_applied_during_a_query_but_the_links_are_read(stack):
+    primary = Primary(stack)
+    with primary.context:
+        primary.commit()
+        until(lambda: primary.progress().committed == primary.in_flight.log_index)
+        hear_heartbeat_answer(primary, 1)
+        assert not primary.page().entries
+
+    until(lambda: primary.page().entries)
+
+
+def test_no_entry_is_drafted_during_a_query(stack):
+    primary = Primary(stack)
+    answer_last_entry(primary)
+    with primary.context:
+        primary.loop.submit(RECORD, 1)
+        for echo_ns in (1, 2):
+            hear_heartbeat_answer(primary, echo_ns)
+        assert primary.follower.drain() == b""
+
+    assert primary.proposed() == [RECORD]
