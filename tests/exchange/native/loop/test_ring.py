@@ -182,6 +182,11 @@ def test_a_wire_is_lent_once_and_only_while_it_is_open(primary, alice):
     assert primary.step() == alice.records(enter("a"))
 
 
+def test_a_session_is_not_lent_twice(stack, primary, alice):
+    with pytest.raises(RuntimeError, match="lent already"):
+        primary.loop.lend(alice.session, Peer(stack).wire)
+
+
 def test_a_recalled_session_gets_no_further_report_and_can_be_lent_again(primary, alice):
     bob = Login(primary, "bob").lend()
     alice.send(enter("a") + enter("b"))
