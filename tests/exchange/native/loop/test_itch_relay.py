@@ -35,10 +35,11 @@ ADD_ORDER_BYTES = 2 + 36
 class Line:
     """A running relay, which starts paused. The test is its node and its receiver."""
 
-    def __init__(self, stack, **settings):
+    def __init__(self, stack, phase="continuous", **settings):
         self.market, self.history = Market(record=True), History()
         self.market.add_instrument("ABC")
         self.market.submit("a", "ABC", "buy", 1, 99, cl_ord_id="resting")
+        self.market.set_phase("ABC", phase)
         self.feed, self.messages = ItchFeed(MarketImage()), []
         self._next_batch()
         self.messages.clear()
@@ -122,6 +123,15 @@ def test_the_relay_starts_with_the_books_of_the_feed(stack):
     line.market.submit("b", "ABC", "sell", 1, 99)
     line.relayed(orders=0)
 
+    assert MoldPacket.decode(*line.packets(1)).messages == line.messages
+
+
+def test_the_relay_starts_with_the_phases_of_the_feed(stack):
+    line = Line(stack, "closing_auction").resume()
+    line.market.submit("b", "ABC", "buy", 1, 90, "at_the_close")
+    line.relayed()
+
+    assert len(line.messages) == 2, "such an order is shown only during the closing auction"
     assert MoldPacket.decode(*line.packets(1)).messages == line.messages
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -13,7 +12,8 @@ from replication.protocol import messages as m
 from tests.exchange.native.loop.follower import GRANT, Follower
 from tests.exchange.native.loop.primary import SYNC_ID, link_frame, memory_wal
 from tests.exchange.native.loop.sockets import KIB, Peer, needs_loop
-from tests.waiting import TIMEOUT_S
+from tests.exchange.native.loop.threads import NativeThread
+from tests.waiting import TIMEOUT_S, until
 
 pytestmark = needs_loop
 PING_FRAME = pack_frame(PING, b"")
@@ -169,18 +169,39 @@ def test_a_released_wire_keeps_its_descriptor_until_the_loop_returns_it(follower
     assert wire.fileno() == -1
 
 
+def waiting_reader(stack, wire, loop=None):
+    """Python's thread in `receive_frames`, with a timeout beyond that of the test."""
+
+    def stop():
+        wire.close("the test is over")
+        if loop:
+            loop.end("the test is over")
+
+    reader = NativeThread(stack, lambda: wire.receive_frames(10_000 * TIMEOUT_S), stop)
+    until(reader.is_asleep)
+    return reader
+
+
 @pytest.mark.parametrize("event", ["frame", "end", "close"])
 def test_pythons_reader_waits_for_the_loop_until_there_is_something_for_it(stack, follower, event):
-    wire = follower.peer.wire
-    reading = stack.enter_context(ThreadPoolExecutor(1)).submit(wire.receive_frames, 0)
-    stack.callback(follower.loop.end, "the test is over")
-    follower.run().replicate(b"one")
-    assert not reading.done()
-    if event == "frame":
-        follower.peer.send(HEARTBEAT)
-    elif event == "end":
-        follower.loop.end("recalled")
+    reader = waiting_reader(stack, follower.peer.wire, follower.loop)
+    assert follower.deliver(follower.next_append(b"one")) == ([b"one"], "")
+    if event == "close":
+        follower.peer.wire.close("closed")
+    elif event == "frame":
+        follower.deliver(HEARTBEAT)
     else:
-        wire.close("closed")
+        follower.loop.end("recalled")
+        follower.peer.send(HEARTBEAT)
 
-    assert reading.result(TIMEOUT_S) == {"frame": HEARTBEAT, "end": b"", "close": None}[event]
+    assert reader.result() == (None if event == "close" else HEARTBEAT)
+
+
+def test_python_waits_for_input_again_after_a_loan(stack):
+    peer = Peer(stack)
+    assert peer.wire.receive_frames(0) == b""
+    Follower(stack, peer).loop.end("recalled")
+    reader = waiting_reader(stack, peer.wire)
+    peer.send(HEARTBEAT)
+
+    assert reader.result() == HEARTBEAT

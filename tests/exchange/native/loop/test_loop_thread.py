@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import signal
+import threading
+
 import pytest
 
 from exchange.model.command import CancelOrder
@@ -12,6 +15,7 @@ from tests.exchange.native.loop.gateways import linked, order, records
 from tests.exchange.native.loop.login import Login
 from tests.exchange.native.loop.primary import SYNC_ID, Primary, link_frame
 from tests.exchange.native.loop.sockets import needs_loop
+from tests.exchange.native.loop.threads import NativeThread
 from tests.ouch_rig import enter
 from tests.waiting import until
 
@@ -30,6 +34,18 @@ def test_an_idle_follower_sleeps(stack):
     follower.replicate(b"entry")
 
     until(follower.thread.is_asleep)
+
+
+def test_a_signal_does_not_end_the_grant(stack):
+    follower, caught = Follower(stack).run(), []
+    former = signal.signal(signal.SIGUSR1, lambda number, _: caught.append(number))
+    stack.callback(signal.signal, signal.SIGUSR1, former)
+    until(follower.thread.is_asleep)
+    follower.thread.send_signal(signal.SIGUSR1)
+    until(lambda: caught)
+    follower.replicate(b"entry")
+
+    assert follower.progress().ended == ""
 
 
 def test_an_idle_primary_sleeps_although_pythons_session_has_input(stack):
@@ -77,6 +93,23 @@ def test_no_entry_is_applied_during_a_query_but_the_links_are_read(stack):
         assert not primary.page().entries
 
     until(lambda: primary.page().entries)
+
+
+def test_a_query_waits_for_the_engines_lock(stack):
+    context, order_of_use, has_begun = Primary(stack).context, [], threading.Event()
+
+    def query():
+        has_begun.set()
+        with context:
+            order_of_use.append("second")
+
+    with context:
+        second = NativeThread(stack, query, lambda: None)
+        until(lambda: order_of_use or (has_begun.is_set() and second.is_asleep()))
+        order_of_use.append("first")
+    second.result()
+
+    assert order_of_use == ["first", "second"]
 
 
 def test_no_entry_is_drafted_during_a_query(stack):

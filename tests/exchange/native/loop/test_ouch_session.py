@@ -62,6 +62,7 @@ def test_requests_become_pythons_records_and_events_its_packets(primary, alice):
         [replace("a", "c", 20, PRICE + 100), cancel("fourteen-bytes"), cancel("unknown")],
         [enter("off the tick", price=PRICE + 1), replace("c", "d", 5, PRICE + 1), enter("b")],
         [replace("unknown", "e", 5, PRICE), cancel("open")],
+        [enter("f"), replace("f", "fourteen again", 5, PRICE), enter("rejected: 14 b", shares=0)],
     ]
     for packets in rounds:
         alice.send(HEARTBEAT.join(packets))

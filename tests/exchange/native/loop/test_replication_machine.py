@@ -77,6 +77,7 @@ def malformed(message):
     fields = msgpack.decode(body)
     yield from (body[:size] for size in range(len(body)))
     yield body + b"\0"
+    yield body[:-1] + b"\xd0" + bytes(16)  # the marker after uint 64
     yield body.replace(b"\xc4\x10", b"\xc7" + (16).to_bytes(8), 1)  # the marker after bin 32
     yield from (bytes([body[0] + step]) + body[1:] for step in (-1, 1))
     yield msgpack.encode([fields[0] + 20, *fields[1:]])

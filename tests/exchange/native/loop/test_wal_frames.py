@@ -59,6 +59,13 @@ def test_a_lap_has_its_head_its_frames_and_a_note_that_counts_them(stack, lap):
     until(lambda: not follower.loop.is_writing_durable_mark())
 
 
+def test_an_empty_lap_gets_no_note(stack):
+    follower = Follower(stack).run()
+    until(follower.thread.is_asleep)
+
+    assert os.fstat(follower.wal.fd).st_size == 0
+
+
 def test_the_note_that_is_written_with_a_frame_counts_only_the_earlier_ones(stack):
     follower = Follower(stack, Peer(stack, queue_bytes=1), frames=4, end=1000)
     follower.deliver(follower.next_append(ENTRY))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -14,7 +15,7 @@ class NativeThread:
 
     def __init__(self, stack, run, stop):
         pool = stack.enter_context(ThreadPoolExecutor(1))
-        self.id = pool.submit(threading.get_native_id).result()
+        self._thread = pool.submit(threading.current_thread).result()
         self._running = pool.submit(run)
         stack.callback(stop)
 
@@ -22,7 +23,10 @@ class NativeThread:
         """Wait for `run` to return or raise."""
         return self._running.result(TIMEOUT_S)
 
+    def send_signal(self, number):
+        signal.pthread_kill(self._thread.ident, number)
+
     def is_asleep(self):
         """Whether the kernel has put it to sleep, as it never does with a thread that spins."""
-        status = Path(f"/proc/self/task/{self.id}/status").read_text("utf-8")
+        status = Path(f"/proc/self/task/{self._thread.native_id}/status").read_text("utf-8")
         return "State:\tS" in status and not self._running.done()
