@@ -137,6 +137,14 @@ def test_a_changed_record_ends_older_permits_unless_it_is_routine(stack, namespa
     assert ids(primary.step()) == ["old"] * is_routine + ["new"]
 
 
+def test_every_frame_goes_to_python_while_it_has_yet_to_answer_an_earlier_entry(stack):
+    primary, link = linked(stack)
+    primary.step(c.CreateAccount(ALICE, "new", "request", "test"))
+    link.send(records(order("a")))
+
+    assert (primary.step(), link.passed()) == ([], [records(order("a"))])
+
+
 def test_a_new_permit_lets_no_frame_overtake_those_that_wait_for_python(stack):
     primary, link = linked(stack)
     gateways = link.gateways

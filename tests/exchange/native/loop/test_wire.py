@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -100,6 +101,14 @@ def test_releasing_closes_the_descriptor(peer):
     assert (peer.wire.fileno(), peer.wire.closed()) == (-1, "released")
     with suppress(OSError):  # another thread may have the number by now
         assert os.fstat(fd).st_ino != socket_id
+
+
+def test_a_wire_that_is_dropped_closes_its_socket(stack):
+    near, far = map(stack.enter_context, socket.socketpair())
+    LOOP.Wire().open(far.detach(), None, True, MIB, 1)
+    near.settimeout(TIMEOUT_S)
+
+    assert near.recv(1) == b""
 
 
 def test_a_wire_without_tls_has_no_handshake_certificate_or_closing_message(peer):
