@@ -410,7 +410,7 @@ class Caller:
         # Reserve time for the response, or a late first attempt would have an unknown outcome.
         spare_s = 0.0 if attempts.sent else min(attempt_s, self.timeout_s / 2)
         try:
-            async with asyncio.timeout_at(attempts.deadline - spare_s):
+            async with asyncio.timeout_at(attempts.send_by - spare_s):
                 await turns.acquire()
         except TimeoutError:
             raise attempts.give_up(NO_TURN) from None
@@ -425,7 +425,7 @@ class Caller:
                 raise attempts.give_up(CLIENT_CLOSED)
             raise RuntimeError("the client is closed")
         try:
-            await self._route.ready(attempts.deadline)
+            await self._route.ready(attempts.send_by)
         except grpc.aio.UsageError:
             if self._is_open:
                 raise

@@ -35,11 +35,9 @@ BACKOFF_S_FIRST = 0.02
 BACKOFF_S_MAX = 1.0
 SWITCH_BACKOFF_S_MAX = 0.08
 """Backoff cap during a leader change, which takes tenths of a second; refusals are cheap."""
-ANSWER_SHARE = 0.25
-"""After clear refusals, an attempt needs this share of the backoff before the deadline.
-
-An attempt that the deadline cuts off would turn a clear refusal into an unknown outcome.
-"""
+ANSWER_S_MAX = 0.25
+ANSWER_SHARE = 0.1
+"""Of the time that is left at the first refusal, this share is kept for the last response."""
 
 SWITCH_REASONS = frozenset({"NOT_LEADER", "NO_LEASE", "JOINING"})
 AMBIGUOUS_CODES = frozenset({"UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED"})
@@ -92,8 +90,17 @@ class RetryState:
         self.deadline = deadline
         self.sent = 0
         self.may_have_taken_effect = False
+        self._answer_s = 0.0
         self._chance = chance or random.Random()
         self._backoff = Backoff(BACKOFF_S_FIRST, BACKOFF_S_MAX)
+
+    @property
+    def send_by(self) -> float:
+        """The latest start of another attempt.
+
+        An attempt that the deadline cuts off would turn a clear refusal into an unknown outcome.
+        """
+        return self.deadline - (0 if self.may_have_taken_effect else self._answer_s)
 
     def wait_s(self, fault: Fault, now: float) -> float:
         """Seconds to wait before the next attempt.
@@ -108,8 +115,9 @@ class RetryState:
         most = SWITCH_BACKOFF_S_MAX if fault.reason in SWITCH_REASONS else BACKOFF_S_MAX
         backoff_s = min(self._backoff.next_s(), most)
         wait = max(backoff_s * self._chance.uniform(0.5, 1.0), fault.retry_after_s)
-        answer_s = 0 if self.may_have_taken_effect else ANSWER_SHARE * backoff_s
-        if now + wait + answer_s >= self.deadline:
+        left_s = max(self.deadline - now, 0)
+        self._answer_s = self._answer_s or min(ANSWER_SHARE * left_s, ANSWER_S_MAX)
+        if now + wait >= self.send_by:
             raise self.give_up(fault)
         return wait
 

@@ -97,13 +97,14 @@ def test_unexpected_status_maps_to_server_fault_error() -> None:
 
 
 @pytest.mark.parametrize("answer_s", [0.01, 0.1])
-def test_a_clear_refusal_stays_clear_up_to_the_deadline(answer_s):
+@pytest.mark.parametrize("reason", ["STOPPING", "NOT_LEADER"])
+def test_a_clear_refusal_stays_clear_up_to_the_deadline(reason, answer_s):
     """No attempt starts so late that the deadline cuts it off and leaves its outcome unknown."""
     for seed in range(200):
         attempts = RetryState("k", deadline=3.0, chance=random.Random(seed))
         now = answer_s
         with suppress(UnavailableError):
             while True:
-                now += attempts.wait_s(STOPPING, now) + answer_s
+                now += attempts.wait_s(Fault("UNAVAILABLE", reason, ""), now) + answer_s
                 assert now < attempts.deadline
         assert now > attempts.deadline - 1.25 * BACKOFF_S_MAX
