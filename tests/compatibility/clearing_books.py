@@ -1,7 +1,8 @@
 """What clearing makes of a log: its commands to the engine, its stored rows and its answers.
 
 A release records this for the logs of its own tests. A later build must make the same of them,
-because a lost database is rebuilt from the log.
+because a lost database is rebuilt from the log. A later build may add keys to a dictionary, so
+records are kept in lists.
 """
 
 from __future__ import annotations
@@ -65,9 +66,9 @@ def _for_the_engine(books):
     due = work.records
     return {
         "commands": sorted(books.effects.values(), key=lambda command: command.number),
-        "due": {" ".join(name): value for name, value in due.common.items()},
-        "payments": due.payments,
-        "payoffs": due.payoffs,
+        "due": sorted(due.common.items()),
+        "payments": sorted(due.payments.items()),
+        "payoffs": sorted(due.payoffs.items()),
         "limits": [shard_limit.limit_ns(books, one, set()) for one in books.shards.values()],
         "sendable": [key for key, _ in work.effects],
         "holds": sorted(work.holds),
@@ -79,9 +80,9 @@ def _for_the_engine(books):
 
 
 def _stored(db):
-    state = defaultdict(dict)
-    for kind, key, body in db.execute(sa.select(tables.STATE)):
-        state[kind][key] = json.loads(body)
+    state = defaultdict(list)
+    for kind, key, body in db.execute(sa.select(tables.STATE).order_by("kind", "key")):
+        state[kind].append((key, json.loads(body)))
     found = {"state": state}
     for table in vars(tables).values():
         if isinstance(table, sa.TableClause) and table is not tables.STATE:
@@ -90,6 +91,10 @@ def _stored(db):
                 row | {"body": json.loads(row["body"])} if "body" in row else row for row in rows
             ]
     return found
+
+
+def _all_fields(message):
+    return MessageToDict(message, always_print_fields_with_no_presence=True)
 
 
 def _answers(books):
@@ -106,7 +111,7 @@ def _answers(books):
         reports.house_accounts(books, accounting.ListHouseAccountsRequest()),
         reports.balance_sheet(books, accounting.GetBalanceSheetRequest()),
     ]
-    return [{one.DESCRIPTOR.name: MessageToDict(one)} for one in messages]
+    return [{one.DESCRIPTOR.name: _all_fields(one)} for one in messages]
 
 
 def _statement(books, account):
@@ -145,8 +150,8 @@ def outcome(shards, pages):
             "stored": _stored(db),
             "answers": _answers(books),
             "finality": _finality(books),
-            "option marks": [MessageToDict(one) for one in marks],
-            "statements": {account: _statement(books, account) for account in accounts},
+            "option marks": [_all_fields(one) for one in marks],
+            "statements": [(account, _statement(books, account)) for account in accounts],
         }
     finally:
         db.rollback()
