@@ -33,6 +33,8 @@ from exchange.rpc.call import Call
 from exchange.rpc.catalogue import request_for
 from exchange.rpc.translate.money import cash_text
 from exchange.services.funding import (
+    book_lost_payout,
+    custodian_callbacks,
     custodian_clients,
     customer_notices,  # noqa: F401 - the service imports it late, and MODULES needs it
     customer_requests,
@@ -176,7 +178,8 @@ class Simulation:
             for name, fake in (("time", self.clock), ("asyncio", gated)):
                 if hasattr(module, name):
                     monkeypatch.setattr(module, name, fake)
-        monkeypatch.setattr(customer_requests, "Payment", self._new_payment)
+        for module in (book_lost_payout, custodian_callbacks, customer_requests):
+            monkeypatch.setattr(module, "Payment", self._new_payment)
         monkeypatch.setattr(custodian_clients, "open_custodians", lambda _: {"vault": self.wallet})
 
     def _new_payment(self, **fields):
