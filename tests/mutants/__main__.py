@@ -27,15 +27,17 @@ def check_known():
     planting.copy_checkout(ROOT, TREE)
     _build()
     tests = sorted({test for fault in known_faults() for test in fault["tests"]})
-    if failed := judging.run_tests(TREE, tests).failed:
+    seconds, failed = judging.run_tests(TREE, tests)
+    if failed:
         raise SystemExit(f"{failed[0]} fails without a fault; see {TREE / 'pytest.log'}")
+    limit = judging.hang_limit(max(seconds.values()))
     missed = 0
     for fault in known_faults():
         path = TREE / fault["file"]
         right = path.read_text("utf-8")
         path.write_text(right.replace(fault["right"], fault["wrong"]), "utf-8")
         _build()
-        failed = judging.run_tests(TREE, fault["tests"]).failed
+        failed = judging.run_tests(TREE, fault["tests"], *limit).failed
         path.write_text(right, "utf-8")
         missed += not failed
         print(f"{fault['name']}: {f'found by {failed[0]}' if failed else 'MISSED'}", flush=True)

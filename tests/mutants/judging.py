@@ -9,7 +9,7 @@ import sys
 import time
 import uuid
 from collections import defaultdict
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
@@ -23,7 +23,7 @@ CI_SEED = "--randomly-seed=1"
 FIRST_BATCH = 20
 """Tests in a fault's first run. Each run imports its files, so later ones are larger."""
 HUNG_SECONDS = 30
-"""A test hangs if it takes this much more than four times its time without the fault."""
+"""A test counts as hung after four times its normal duration plus this many seconds."""
 
 
 class Outcome(NamedTuple):
@@ -80,7 +80,8 @@ def run(tree, command, **settings):
     path = tree / "outcomes.jsonl"
     path.write_text("")
     run_id = uuid.uuid4().hex
-    with (tree / "pytest.log").open("w") as log:
+    with (tree / "pytest.log").open("w") as log, ExitStack() as cleanup:
+        cleanup.callback(_end_processes_of, run_id)
         status = subprocess.call(
             command,
             cwd=tree,
@@ -89,7 +90,6 @@ def run(tree, command, **settings):
             stdout=log,
             stderr=log,
         )
-    _end_processes_of(run_id)
     reports = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     if status and (not reports or status == pytest.ExitCode.USAGE_ERROR):
         raise SystemExit(f"the tests did not run; see {tree / 'pytest.log'}")
@@ -136,7 +136,7 @@ def likeliest_first(fault, seconds):
     return {test: seconds[test] for test in sorted(costs, key=costs.get)}
 
 
-def _hang_limit(seconds):
+def hang_limit(seconds):
     """Options that end a hung worker. pytest-timeout cannot interrupt an endless loop in C++."""
     limit = HUNG_SECONDS + 4 * seconds
     return ("-o", f"faulthandler_timeout={limit}", "-o", "faulthandler_exit_on_timeout=true")
@@ -159,7 +159,7 @@ def find_failure(tree, number, tests, minutes):
     size = FIRST_BATCH
     while waiting and (left := deadline - time.monotonic()) > 0:
         batch = waiting[:size]
-        limit = _hang_limit(max(tests[test] for test in batch))
+        limit = hang_limit(max(tests[test] for test in batch))
         options = (*limit, f"--minutes={left / 60}")
         outcome = run_tests(tree, batch, *options, LOCKSTEP_MUTANT=str(number))
         passed += len(outcome.passed)
