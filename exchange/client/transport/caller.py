@@ -419,7 +419,7 @@ class Caller:
             raise attempts.give_up(CLIENT_CLOSED)
 
     async def connected(self, attempts: RetryState) -> None:
-        """Wait for a connection; raise ClientError at the deadline of `attempts`."""
+        """Wait for a connection; raise ClientError when it is too late to send."""
         if not self._is_open:
             if attempts.sent:
                 raise attempts.give_up(CLIENT_CLOSED)
