@@ -7,6 +7,7 @@ import shutil
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 
+import pytest
 from msgspec.structs import replace
 
 from cli.local.demo.starter_market import set_up
@@ -18,6 +19,7 @@ from exchange.node.backup.restore import restore_node
 from exchange.rpc.access.sealed_secrets import create_key_file
 from exchange.services.mirror.copier import run_mirror
 from tests.service_rig import Venue, _raise_failures, _token_auth, select_edition
+from tests.waiting import TIMEOUT_S
 
 
 class ShardedVenue(Venue):
@@ -103,10 +105,13 @@ async def sharded(
             if number > 1:
                 await rig.admin.add_shard(f"s{number}", shard.endpoint)
         rig.start_mirror()
-        if demo:
-            await set_up(rig.admin)
-        if edition:
-            await select_edition(rig.admin, edition)
+        with pytest.MonkeyPatch.context() as patch:
+            # A busy machine can hold up the mirror for longer than a client waits for it.
+            patch.setattr("exchange.client.shards.calls.CONFIRM_S", TIMEOUT_S)
+            if demo:
+                await set_up(rig.admin)
+            if edition:
+                await select_edition(rig.admin, edition)
         rig.host = await rig.start_services(*names, config=config, **defined)
         _raise_failures(rig.host)
         yield rig
