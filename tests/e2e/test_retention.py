@@ -76,8 +76,13 @@ async def test_a_node_is_pruned_while_it_trades_and_starts_again(tmp_path: Path)
             assert told.oldest_seq >= oldest
             assert len(await client.list_trades("ABC", limit=1000)) < node.core.statistics.trades
             assert await client.ledger_entries("m1", "m1")
+        # `oldest` may be from the middle of a prune, so a later event does not prove a second one.
+        traded = node.core.last_seq
         await trade(node, 200, 200)
-        await pruned(node, oldest)
+        async with asyncio.timeout(TIMEOUT_S):
+            while node.core.first_seq <= traded:  # a busy machine takes fewer snapshots
+                assert not node.core.alarms.texts, node.core.alarms.texts
+                await trade(node, 1000 + node.core.applied_index, 1)
     async with running(settings(path)) as node:
         assert node.recovery is not None
         assert node.recovery.snapshot_index > 0
