@@ -67,3 +67,18 @@ def test_root_keeps_a_files_owner_unless_anybody_could_have_made_it(tmp_path, mo
         write_durably(path, b"secret")
 
     assert give.called == is_kept
+
+
+@pytest.mark.parametrize("owner", [(1000, 0), (0, 1000), (1000, 2000), (0, 0)])
+def test_root_keeps_a_user_or_a_group_that_is_not_its_own(tmp_path, owner):
+    (path := tmp_path / "key").touch()
+    former = mock.Mock(st_mode=0o700, st_uid=owner[0], st_gid=owner[1])
+
+    with (
+        mock.patch.object(os, "geteuid", return_value=0),
+        mock.patch.object(type(path), "stat", return_value=former),
+        mock.patch.object(os, "fchown") as give,
+    ):
+        write_durably(path, b"secret")
+
+    assert [call.args[1:] for call in give.call_args_list] == ([owner] if any(owner) else [])

@@ -389,3 +389,16 @@ async def test_an_import_follows_one_that_only_the_log_has_although_the_clock_is
     sim.clock.advance(-60)
     assert await load(sim, 2) == (1, 0)
     assert await address_of(sim, "ann") == 2
+
+
+async def test_an_import_that_the_log_has_lost_stays_retired_although_the_clock_is_behind(sim):
+    await load(sim, 1)
+    older = sim.records.get(ns.ADDRESS_LISTS, "ETH").value
+    sim.clock.advance(60)
+    await load(sim, 2)
+    sim.put(ns.ADDRESS_LISTS, "ETH", older)
+    await sim.restart()
+    sim.clock.advance(-30)
+    assert await load(sim, 3) == (1, 0)
+    assert await counts(sim) == {"ETH": (1, 0, 2)}
+    assert await address_of(sim, "ann") == 3
