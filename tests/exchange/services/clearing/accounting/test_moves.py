@@ -263,3 +263,45 @@ def test_reports_that_are_refused(second_day):
         asked = pb.ListJournalLinesRequest(start_date=TODAY, **{field: value})
         with refused("", field):
             reports.journal(second_day, asked, 0, 9)
+
+
+@pytest.mark.parametrize(
+    ("source", "target", "balances", "earned"),
+    [
+        ("fees", "capital", {"house:fees": -7, "house:capital": 7}, {}),
+        ("carol", "fees", {"own:carol/carol": -7, "house:fees": 7}, {}),
+        ("fees", "alice", {"house:fees": -7, "owed:balances": 7}, {"house:other": -7}),
+        (
+            "write-offs",
+            "alice",
+            {"house:write-offs": -7, "owed:balances": 7},
+            {"house:write-offs": -7},
+        ),
+        ("custody:bank", "custody:new", {"custody:bank": 7, "custody:new": -7}, {}),
+        ("custody:bank", "other", {"custody:bank": 7, "house:other": -7}, {"house:other": -7}),
+        ("other", "custody:bank", {"custody:bank": -7, "house:other": 7}, {"house:other": 7}),
+    ],
+)
+def test_what_a_move_books(venue, source, target, balances, earned):
+    general = venue.books.general
+    general.balances.clear()
+    general.earned.clear()
+
+    moves.plan(venue.books, request(source, target, "7e-18"))()
+
+    assert general.balances == {(name, "USD"): credit for name, credit in balances.items()}
+    assert general.earned == {(name, "USD"): credit for name, credit in earned.items()}
+    lost = -balances.get("house:other", 0)
+    assert general.losses == ({("custody:bank", "USD"): lost} if lost else {})
+    kinds = [len(venue.journal(kind)) for kind in ("deposit", "withdrawal")]
+    assert kinds == [target == "alice", source == "carol"]
+
+
+def test_an_own_account_pays_with_its_balance_before_the_ledger_has_valued_it(venue):
+    venue.books.settled.add((CAROL, "USD"), cash(40))
+    assert_limit(venue, "carol", "capital", 40, "carol/carol has")
+
+
+def test_a_custodian_can_be_named_for_any_asset_of_the_ledger(venue):
+    post(venue, 1, "custody:vault", "house:fees", "EUR")
+    check(venue, "custody:vault", "custody:bank", asset="eur")

@@ -8,6 +8,7 @@ import pytest
 
 from exchange.model.enums import AssetClass, InstrumentStatus
 from exchange.model.market.default_fence import DefaultFence
+from exchange.model.money.valuation import ValuationChanged
 from exchange.services.clearing.books import insured_losses
 from exchange.services.clearing.books.records import (
     DefaultCase,
@@ -315,3 +316,53 @@ def test_a_further_default_waits_for_margin_pools_unless_their_hand_over_is_stuc
     assert not underway.is_level(venue.books, 3)
     command(venue, "transfer", "close-out alice", error="no")
     assert underway.is_level(venue.books, 3)
+
+
+@pytest.mark.parametrize(
+    ("guard", "waits"), [({}, False), ({"is_stale": 1}, True), ({"withheld_price": PX}, True)]
+)
+def test_a_stale_or_withheld_price_waits_for_an_event(venue, guard, waits):
+    venue.give(ALICE, 1, ABC)
+    bounds = dict.fromkeys(("price", "low", "high"), 100 * PX)
+    venue.market.valuations[ABC] = ValuationChanged(ABC, **bounds, **guard)
+    why, due_ns = prices.doubt(venue.books, 1)
+    assert ("marks set ABC --mark" in why, due_ns) == (waits, 0)
+
+
+def test_a_perpetual_needs_a_live_index_and_a_share_a_price(venue):
+    key = venue.add("P", AssetClass.FUTURE)
+    venue.market.perpetuals[key] = 90 * PX
+    venue.give(ALICE, 1, key)
+    assert prices.doubt(venue.books, 1) == ("", 0)
+    venue.give(ALICE, 1, venue.add("NEW", reference_price=0))
+    why, due_ns = prices.doubt(venue.books, 1)
+    assert (why.split(";")[0], due_ns) == ("NEW has no price", 0)
+    venue.market.lapsed[key] = 1
+    why, due_ns = prices.doubt(venue.books, 1)
+    assert why.startswith("the index of P is stale; state it with `exctl marks set P --index")
+    assert due_ns == 0
+
+
+@pytest.mark.parametrize("risk", ["", "debt", "future"])
+def test_a_customers_holdings_need_a_price_only_if_it_may_be_in_deficit(venue, risk):
+    euros, future = venue.add_pair("EUR", "USD", 2), venue.add_future("F")
+    share = venue.add("EUROS", currency="EUR")
+    venue.give(CLIENT, 3, share)
+    venue.give(CLIENT, -1 if risk == "debt" else 1)
+    venue.give(CLIENT, int(risk == "future"), future)
+    needed = {share: 3, euros: 300} | ({future: 1} if risk == "future" else {})
+    assert prices.used(venue.books, 1) == (needed if risk else {})
+
+
+def test_the_defaulters_obligation_goes_on_at_the_close_out_price_and_a_customers_as_it_was(venue):
+    venue.case.prices[ABC] = 90 * PX
+    venue.books.ported[CLIENT] = CAROL
+    venue.owe(ALICE, 10)
+    venue.owe(CLIENT, 0, 7)
+    venue.owe(BOB, -3, day="2040-01-10")
+    close_out.replace_obligations(venue.books, 1)
+    assert {one.id: one.parts for one in venue.books.obligations.values()} == {
+        2: {BOB: (-3, cash(300))},
+        3: {BOB: (10, cash(-900))},
+        4: {CAROL: (0, cash(7))},
+    }

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from exchange.api.v1 import incident_service_pb2 as pb
 from exchange.model.enums import InstrumentStatus
 from exchange.model.units import DAY_NS, NS_PER_S, TIMESTAMP_MAX_NS
 from exchange.services.clearing.accounts.forced_trades import FORCED_FLAGS_MIN
+from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.incidents import register, selection
 from exchange.services.clearing.incidents.finality import FinalityCheck
 from exchange.services.clearing.incidents.preview import BustPreview
@@ -286,3 +288,34 @@ def test_an_incident_is_archived_once_each_trade_is_busted_or_refused(venue):
     for key in ("c" * 8, "b\0"):
         with refused("no incident"):
             register.find(books, key)
+
+
+@pytest.mark.parametrize(
+    ("terms", "why"),
+    [({"symbol": "NEW"}, ""), ({"qty_decimals": 2}, "the terms of ABC have changed since")],
+)
+def test_a_trade_is_final_once_its_quantity_reads_differently(venue, terms, why):
+    venue.add_trade(is_deferred=1)
+    venue.market.keep_former(replace(venue.market.instruments[ABC], **terms), venue.books.head)
+    venue.change(ABC, **terms)
+    assert finality(venue) == why
+
+
+def test_a_liquidation_in_a_pair_also_closes_a_position_in_its_quote_currency(venue):
+    venue.add_trade(venue.add_pair("BTC", "USD", 5), is_deferred=1)
+    venue.add_trade(venue.add_pair("ETH", "BTC", 5), seller=CAROL, buy_flags=FORCED_FLAGS_MIN)
+    assert finality(venue) == "a side was liquidated since; bust trade 2 first"
+
+
+def test_an_open_incident_is_saved_with_each_outcome(venue):
+    venue.add_trade(is_deferred=1)
+    venue.add_trade()
+    venue.add_trade()
+    logged = record(venue)
+    logged.last_late_trade_ids.append(1)
+    key = register.open_incident(venue.books, logged)()
+    venue.books.save()
+    register.resolve(venue.books, 3)
+    venue.books.save()
+    stored = ClearingBooks(venue.books.history.db, {}).incidents[key]
+    assert {number: one.is_late for number, one in stored.pending.items()} == {1: True, 2: False}

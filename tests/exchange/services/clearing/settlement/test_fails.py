@@ -186,3 +186,64 @@ def test_a_fail_is_resolved_on_the_day_after_its_limit(failing, rules, days):
         assert len(still_open(failing)) == 2
         fails.end_day(failing.books)
     assert (still_open(failing), failing.held(BOB)) == ({}, {"USD": "-100"})
+
+
+def test_a_buy_in_settles_the_account_that_lacks_the_shares(venue):
+    venue.owe(ALICE, -13)
+    venue.owe(CLIENT, -3)
+    venue.owe(BOB, 16)
+    venue.books.obligations[RECEIPT].status = "failing"
+    venue.give(ALICE, 3, ABC)
+    venue.give(CAROL, 1, ABC)
+    buy_in(venue, RECEIPT, price="120")()
+    assert venue.journal("buy-in")[:2] == [(CLIENT, "1"), (CLIENT, "-120")]
+
+
+def test_a_coin_is_bought_in_by_the_base_units_of_its_pair():
+    venue = PlainBooks()
+    pair = venue.add_pair("BTC", "USD", 100, qty_decimals=2)
+    venue.owe(BOB, -150, 150, key=pair).status = "failing"
+    venue.give(CAROL, 2, "BTC")
+    venue.owe(CAROL, -150, 0, key=pair, day="2040-01-11")
+    assert buy_in(venue, price="120")() == "bought in 0.5 BTCUSD"
+    assert venue.held(CAROL) == {"USD": "60"}
+
+
+def test_an_early_run_instructs_a_coupon_bond_but_does_not_settle_it():
+    venue = PlainBooks()
+    venue.configure(securities_lending=True)
+    for key in (ABC, venue.add_bond("BND")):
+        one = venue.owe(BOB, -1, key=key, day="2040-01-11")
+    depository.run_batch(venue.books, "2040-01-11")
+    assert (list(venue.books.obligations.values()), one.status) == ([one], "instructed")
+
+
+def test_what_was_delivered_goes_to_the_earliest_receiver(venue):
+    venue.owe(BOB, -5)
+    venue.owe(CAROL, 5)
+    venue.give(BOB, 12, ABC)
+    depository.run_batch(venue.books)
+    assert still_open(venue) == {DELIVERY: (-3, "lacks securities"), 3: (3, "awaits delivery")}
+
+
+@pytest.mark.parametrize(("today", "ages"), [("09", [1, 1, 0]), ("14", [0, 0, 0])])
+def test_only_a_due_obligation_ages_and_only_on_a_business_day(venue, today, ages):
+    venue.owe(CAROL, 1, day="2040-01-10")
+    venue.books.head.date = f"2040-01-{today}"
+    fails.end_day(venue.books)
+    assert [one.age for one in venue.books.obligations.ordered()] == ages
+
+
+def test_a_receiver_gets_no_more_penalty_than_for_its_own_quantity(venue):
+    venue.configure(penalty_bp=Decimal(10))
+    venue.owe(BOB, -1)
+    venue.owe(CAROL, 1)
+    venue.market.account_types[ALICE] = AccountType.CASH
+    depository.run_batch(venue.books)
+    fails.end_day(venue.books)
+    assert dict(venue.journal("penalty")) == {
+        ALICE: "-1",
+        BOB: "-1.1",
+        CAROL: "0.1",
+        HouseAccount.PENALTIES: "2",
+    }
