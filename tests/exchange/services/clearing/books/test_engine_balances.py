@@ -12,17 +12,23 @@ from exchange.engine.build import build_engine, genesis_snapshot
 from exchange.engine.port import REFERENCE
 from exchange.model.batches.batch import EventBatch
 from exchange.model.enums import PositionSide
+from exchange.model.market.fences import BY_SHARD, EXPIRY_DELAY
+from exchange.model.store.namespaces import CLEARING_DUE
+from exchange.model.store.record_store import ANY_VERSION, PutRecord
 from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.scenario import parse, run
-from exchange.scenario.venue import Venue
+from exchange.scenario.venue import START_NS, Venue
 from exchange.services.clearing.accounting import closing
 from exchange.services.clearing.accounting.opening import open_ledger
 from exchange.services.clearing.books.engine_balances import compare, open_from, read_shards
+from exchange.services.clearing.books.history import HistoryFilter
 from exchange.services.clearing.books.open_state import ClearingBooks
-from exchange.services.clearing.books.records import DefaultCase, Leg
+from exchange.services.clearing.books.records import DefaultCase, HouseAccount, Leg
 from exchange.services.clearing.fold import fold
 from exchange.services.clearing.rules import Rules
+from exchange.services.runtime.cluster.venue_directory import venue_id
 from tests.exchange.services.clearing.plain_books import PlainBooks, cash
+from tests.exchange.services.clearing.service_fakes import PX
 from tests.tidy_source import ROOT
 
 FUTURE = "r8_11_a_future_pays_its_variation_daily"
@@ -41,14 +47,37 @@ SCENARIOS = [
     "r18_13_funding_and_busts_go_by_side",
     "r18_13_isolated_sides_have_their_own_margin",
 ]
+MARKET = """
+instrument ABC tick=0.01 lot=1 ref=100.00
+instrument FUT tick=0.01 lot=1 ref=50.00 asset_class=future expiry=+1h
+instrument PERP tick=0.01 lot=1 asset_class=future
+> perpetual PERP fund=fund tiers=100000:20:2% leverage=10
+> mark PERP index=100 valid=+1h
+> margin ABC initial=50% maintenance=25%
+> mark FUT price=60.00 valid=+10s
+> deposit m1 USD 5000
+> deposit m2 USD 5000
+> move_margin m1 PERP 1000
+> move_margin m2 PERP 1000
+> new m2 S1 ABC sell 3 @ 101.00
+> new m1 B1 ABC buy 3 @ 101.00
+> new m2 S2 FUT sell 2 @ 51.00
+> new m1 B2 FUT buy 2 @ 51.00
+> new m2 S3 PERP sell 1 @ 100.00
+> new m1 B3 PERP buy 1 @ 100.00
+"""
+
+
+def venue_after(text):
+    with mock.patch.object(Venue, "verify", autospec=True, return_value=[]) as verify:
+        run(parse("scenario", text), rules=NEWEST_RULES)
+    return verify.call_args.args[0]
 
 
 @cache
 def log_of(name):
-    text = (ROOT / f"tests/scenarios/{name}.txt").read_text("utf-8")
-    with mock.patch.object(Venue, "verify", autospec=True, return_value=[]) as verify:
-        run(parse(name, text), rules=NEWEST_RULES)
-    return verify.call_args.args[0]._log  # noqa: SLF001 - a run does not return its log
+    venue = venue_after((ROOT / f"tests/scenarios/{name}.txt").read_text("utf-8"))
+    return venue._log  # noqa: SLF001 - a run does not return its log
 
 
 def follow(name, start):
@@ -172,3 +201,60 @@ def test_a_further_shards_cash_and_margin_are_read_and_compared():
     assert breaks(books, engine, {2: empty}) == [(f"{who} CHF", "on shard number 2", 6)]
     books.head.knows_shard_cash = False
     assert breaks(books, engine, {2: empty}) == []
+
+
+@pytest.mark.parametrize("shard", [0, 1])
+def test_a_snapshot_gives_the_prices_terms_and_costs_under_the_books_ids(shard):
+    venue = venue_after(MARKET)
+    for key, value in ((BY_SHARD, b"1"), (EXPIRY_DELAY, b"7")):
+        venue.apply(PutRecord(ANY_VERSION, CLEARING_DUE, key, value, key, "root"))
+    books = ClearingBooks(PlainBooks().books.history.db, {}, {"home": 0, "east": 1})
+    share, future, perpetual = (venue_id(shard, key) for key in (1, 2, 3))
+    books.unread_futures.put(future, [])
+    books.future_costs.put((99, future), 1)
+
+    open_from(books, venue.engine, shard)
+
+    head, market = books.head, books.market
+    buyer, seller = market.account("m1"), market.account("m2")
+    assert (head.date, books.engine_rules) == ("2026-01-05", {shard: NEWEST_RULES})
+    assert (head.is_by_shard, head.fence_delays) == (not shard, {shard: 7})
+    assert market.traded_on == dict.fromkeys((share, future, perpetual), shard)
+    assert (market.marks[share], market.supplied[future].mark.mark_price) == (101 * PX, 60 * PX)
+    assert (market.anchors[future].price, market.valuations[share].instrument_id) == (
+        60 * PX,
+        share,
+    )
+    assert market.margin_terms[share].initial_bp == 5000
+    assert books.expiries == {future: START_NS + 3600 * 10**9}
+    assert books.future_costs == {(buyer, future): cash(102), (seller, future): cash(-102)}
+    assert not books.unread_futures
+    assert books.shard_cash.get((1, buyer, "USD"), 0) == cash(5000 - 303) * shard
+    rows = {x.unit: (x.kind, x.value) for x in books.history.entries(HistoryFilter([buyer]))}
+    assert rows[f"#{share}"] == ("deposit", cash(303))
+    assert rows[f"#{perpetual}"] == ("transfer", cash(100))
+
+
+def test_a_snapshot_without_clearings_records_has_no_fences():
+    books = ClearingBooks(PlainBooks().books.history.db, {})
+    open_from(books, venue_after(MARKET).engine, 0)
+    assert (books.head.is_by_shard, books.head.fence_delays) == (False, {})
+
+
+def test_the_ledger_of_upgraded_books_is_opened_once_with_what_it_has_not_followed():
+    *_, (books, engine) = follow("r8_11_fees_per_share_and_order", 0)
+    general = books.general
+    fees = general.balances["house:fees", "USD"]
+    books.record("move", "", Leg(HouseAccount.CAPITAL, "USD", 4))
+    books.settled.add((HouseAccount.CAPITAL, "USD"), 5)
+    books.settled.add((HouseAccount.ISSUERS, "#1"), 6)
+    books.settled.add((1, "CHF"), 7)
+    open_ledger(books, {0: engine})
+    assert general.balances["house:capital", "USD"] == 4
+    general.set_open(is_open=False)
+
+    open_ledger(books, {0: engine})
+
+    assert [general.balances[name, "USD"] for name in ("house:fees", "house:capital")] == [fees, 9]
+    others = {key: credit for key, credit in general.balances.items() if key[1] != "USD"}
+    assert others == {("owed:balances", "CHF"): 7, ("custody:unassigned", "CHF"): -7}
