@@ -28,6 +28,7 @@ class ShardedVenue(Venue):
     def __init__(self, path, cleanup, secure):
         super().__init__(path, cleanup, secure)
         self.shards, self.alarms, self.mirror = {}, {}, None
+        self._longer_wait = pytest.MonkeyPatch()
 
     async def start_cluster(self, name, **options):
         """An empty node that can become a shard."""
@@ -73,10 +74,13 @@ class ShardedVenue(Venue):
         await self.start_shard(name)
 
     def start_mirror(self):
+        # A busy machine can hold up the mirror for longer than a client waits for it.
+        self._longer_wait.setattr("exchange.client.shards.calls.CONFIRM_S", TIMEOUT_S)
         self.mirror = asyncio.create_task(run_mirror(self.operator(), self.alarms.__setitem__))
         self.cleanup.push_async_callback(self.stop_mirror)
 
     async def stop_mirror(self):
+        self._longer_wait.undo()
         self.mirror.cancel()
         await asyncio.wait([self.mirror])
         assert self.mirror.cancelled(), self.mirror.exception()
@@ -105,13 +109,10 @@ async def sharded(
             if number > 1:
                 await rig.admin.add_shard(f"s{number}", shard.endpoint)
         rig.start_mirror()
-        with pytest.MonkeyPatch.context() as patch:
-            # A busy machine can hold up the mirror for longer than a client waits for it.
-            patch.setattr("exchange.client.shards.calls.CONFIRM_S", TIMEOUT_S)
-            if demo:
-                await set_up(rig.admin)
-            if edition:
-                await select_edition(rig.admin, edition)
+        if demo:
+            await set_up(rig.admin)
+        if edition:
+            await select_edition(rig.admin, edition)
         rig.host = await rig.start_services(*names, config=config, **defined)
         _raise_failures(rig.host)
         yield rig

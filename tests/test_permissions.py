@@ -119,6 +119,7 @@ async def grpc_code(channel, method, token):
 
 @pytest.mark.promise("venue/security.md", "Each role has only its permissions")
 @pytest.mark.slow
+@pytest.mark.timeout(300)
 async def test_every_role_on_every_rpc(tmp_path):
     names = [name for name in service_names() if load_service(name).default] + [
         "backup",

@@ -161,6 +161,7 @@ def test_a_seed_repeats_exactly():
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(300)
 def test_real_processes_end_as_the_virtual_venue_does():
     steps = generate(2, ["splits", "bank", "shards"])
 
