@@ -6,6 +6,7 @@ import pytest
 
 from cli.framework.exit_codes import REFUSED
 from exchange.model.store.namespaces import SUB_ACCOUNTS
+from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.node.market.active_rules import ActiveRules
 from tests.exchange.services.audit.rig import exctl
 from tests.shard_rig import sharded
@@ -43,4 +44,5 @@ async def test_the_home_shard_goes_last_if_there_are_sub_accounts(venue):
 
 async def test_without_sub_accounts_the_home_shard_may_go_first(venue):
     await exctl(venue, *UPGRADE)
-    assert [await one.admin.rules_version() for one in venue.shards.values()] == [12, 10]
+    versions = [await one.admin.rules_version() for one in venue.shards.values()]
+    assert versions == [NEWEST_RULES, 10]
