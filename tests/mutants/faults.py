@@ -182,7 +182,8 @@ def cpp_faults(file, text):
     code = CPP_TEXT.sub(lambda found: " " * len(found[0]), text)
     faults = [Fault(file, *found.span(1), "0", "void") for found in CPP_STATEMENT.finditer(code)]
     for found in CPP_VALUE.finditer(code):
-        faults += [Fault(file, *found.span(1), wrong) for wrong in _cpp_variants(found[1])]
+        if found[1].count("(") == found[1].count(")"):  # else it starts inside a condition
+            faults += [Fault(file, *found.span(1), wrong) for wrong in _cpp_variants(found[1])]
     for found in CPP_CONDITION.finditer(code):
         end = _closing_parenthesis(code, found.end())
         condition = code[found.end() : end]

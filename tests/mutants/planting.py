@@ -12,6 +12,7 @@ import shutil
 import subprocess
 import sys
 from itertools import groupby
+from typing import NamedTuple
 
 PYTHON_SWITCH = """\
 import os
@@ -61,6 +62,16 @@ constexpr bool is_mutant_on() {
 """
 
 
+class Switches(NamedTuple):
+    """The source that decides whether a fault is on."""
+
+    python: str
+    cpp: str
+
+
+BY_ENVIRONMENT = Switches(PYTHON_SWITCH, CPP_SWITCH)
+
+
 def copy_checkout(root, tree):
     """With its history, which the tests of releases need, and with what is not committed."""
     shutil.rmtree(tree, ignore_errors=True)
@@ -81,16 +92,27 @@ def _switched(number, fault, right):
     return f"(is_mutant_on<{number}>() ? {fault.cast}({fault.wrong}) : {fault.cast}({right}))"
 
 
-def plant(root, tree, faults):
+def _with_switches(text, start, end, faults):
+    """`text[start:end]` with the faults in it. A fault comes before those that lie inside it."""
+    parts = []
+    while faults:
+        (number, fault), *others = faults
+        inside = [item for item in others if item[1].start < fault.end]
+        right = _with_switches(text, fault.start, fault.end, inside)
+        parts += [text[start : fault.start], _switched(number, fault, right)]
+        start = fault.end
+        faults = others[len(inside) :]
+    return "".join(parts) + text[start:end]
+
+
+def plant(root, tree, faults, switches=BY_ENVIRONMENT):
     """Write the files of `root` that have faults to `tree`. `faults` are by number."""
-    (tree / "mutant_switch.py").write_text(PYTHON_SWITCH)
-    last_first = sorted(faults.items(), key=lambda item: item[1], reverse=True)
-    for file, of_file in groupby(last_first, lambda item: item[1].file):
+    (tree / "mutant_switch.py").write_text(switches.python)
+    ordered = sorted(faults.items(), key=lambda item: (item[1].file, item[1].start, -item[1].end))
+    for file, of_file in groupby(ordered, lambda item: item[1].file):
         text = (root / file).read_text("utf-8")
-        for number, fault in of_file:
-            switched = _switched(number, fault, text[fault.start : fault.end])
-            text = text[: fault.start] + switched + text[fault.end :]
-        (tree / file).write_text(text if file.endswith(".py") else CPP_SWITCH + text, "utf-8")
+        text = _with_switches(text, 0, len(text), list(of_file))
+        (tree / file).write_text(text if file.endswith(".py") else switches.cpp + text, "utf-8")
 
 
 def build(tree):
@@ -110,9 +132,9 @@ def _is_blamed(root, fault, messages):
     return any(re.search(rf"/{name}:{line}:\d+: error", messages) for line in lines)
 
 
-def plant_and_build(root, tree, faults):
+def plant_and_build(root, tree, faults, switches=BY_ENVIRONMENT):
     """Returns the faults that are planted: all but those that do not compile."""
-    plant(root, tree, faults)
+    plant(root, tree, faults, switches)
     messages = build(tree)
     if not messages:
         return faults
@@ -121,4 +143,4 @@ def plant_and_build(root, tree, faults):
         raise SystemExit(f"{messages}\nthe native modules do not build in {tree}")
     for fault in faults.values():
         shutil.copy(root / fault.file, tree / fault.file)
-    return plant_and_build(root, tree, kept)
+    return plant_and_build(root, tree, kept, switches)

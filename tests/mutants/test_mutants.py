@@ -84,6 +84,18 @@ def test_a_cpp_fault_acts_only_when_it_is_on_and_notes_its_tests(tmp_path):
     assert output(LOCKSTEP_MUTANT="1") == ""
 
 
+def test_a_fault_can_lie_inside_another(tmp_path):
+    found = described(tmp_path, "sums.py", "def total(a, b, c):\n    return a * b + c\n")
+    inner, outer = sorted(found.values(), key=lambda fault: fault.end)
+    switches = planting.Switches("import sys\ndef is_on(n): return n in sys.argv\n", "")
+    planting.plant(tmp_path, tmp_path, {0: inner, 1: outer}, switches)
+    script = "import sys, sums\nfor sys.argv in [], [0], [1]: print(sums.total(6, 3, 1))"
+
+    output = subprocess.check_output([sys.executable, "-c", script], cwd=tmp_path, text=True)
+
+    assert output.split() == ["19", "3", "17"]
+
+
 @pytest.fixture
 def boundary_fault(tmp_path, monkeypatch):
     """Makes `tmp_path` a checkout in which fault 7 lets `fits(10)` hold."""
