@@ -91,6 +91,12 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 
 
 @pytest.fixture(autouse=True, scope="session")
+def no_inherited_options() -> None:
+    """A pytest that a test starts may lack the plugins that this run's options are for."""
+    os.environ.pop("PYTEST_ADDOPTS", None)
+
+
+@pytest.fixture(autouse=True, scope="session")
 def stays_frozen() -> Iterator[None]:
     """Nodes of a test share its process: one that opens its market again must not thaw all tests.
 

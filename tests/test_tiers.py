@@ -72,7 +72,7 @@ def write_suite(root, quick=(), rest=(), required=(), **main_jobs):
 
 def run_pytest(root, *arguments):
     command = [sys.executable, "-m", "pytest", "-rp", "--import-mode=importlib", *arguments]
-    env = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_ADDOPTS": ""}
+    env = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     return subprocess.run(command, cwd=root, env=env, capture_output=True, text=True, check=False)
 
 
