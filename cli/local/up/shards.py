@@ -54,6 +54,9 @@ from storage.durable import make_directory, write_durably
 from storage.lock import DirectoryLock
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from exchange.api.v1.shard_service_pb2 import Shard
     from exchange.client import AsyncClient
 
 _EndpointsByShard = dict[str, str]
@@ -338,6 +341,21 @@ async def _run_traders_apart(options: SetupOptions, nodes: ReadyNodes) -> None:
         cancel_until_done(traders)
 
 
+def _vacating_first(corrections: list[Shard], listed: Iterable[Shard]) -> list[Shard]:
+    """The directory refuses an endpoint that it lists for another shard. So that one goes first."""
+    former = {row.name: set(row.endpoints) for row in listed}
+    waiting, ordered = list(corrections), []
+
+    def blockers(shard: Shard) -> int:
+        others = (former[other.name] for other in waiting if other is not shard)
+        return sum(not endpoints.isdisjoint(shard.endpoints) for endpoints in others)
+
+    while waiting:
+        ordered.append(min(waiting, key=blockers))
+        waiting.remove(ordered[-1])
+    return ordered
+
+
 async def _correct_directory(home_endpoints: str, serving: _EndpointsByShard) -> bool:
     """Enter the shards' present endpoints in the shard directory. Returns whether any changed.
 
@@ -355,7 +373,7 @@ async def _correct_directory(home_endpoints: str, serving: _EndpointsByShard) ->
                 for row in directory.shards
                 if row.name in serving and serving[row.name] != ",".join(row.endpoints)
             ]
-            for shard in corrections:
+            for shard in _vacating_first(corrections, directory.shards):
                 await home_client.call(SetShardRequest(shard=shard))
     except ClientError as error:
         raise _StartRefused(f"the shards' ports cannot change: {error.message}") from error
