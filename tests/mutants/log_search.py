@@ -282,7 +282,7 @@ def search(options, planted):
         found = Search(name, own, kept, options.seed)
         found.check_repeats(scenarios[::20])
         longest = math.inf if name == NATIVE else 3 * SHORT  # Python takes too long to trace
-        logs = sorted([*scenarios, *(kept or read_logs())], key=size)
+        logs = sorted([*scenarios, *kept, *read_logs()], key=size)
         found.examine([log for log in logs if size(log) <= longest])
         deadline = time.monotonic() + (20 if name == NATIVE else 40) * options.minutes
         for seed in count(options.seed * 10_000):

@@ -342,7 +342,10 @@ async def _run_traders_apart(options: SetupOptions, nodes: ReadyNodes) -> None:
 
 
 def _vacating_first(corrections: list[Shard], listed: Iterable[Shard]) -> list[Shard]:
-    """The directory refuses an endpoint that it lists for another shard. So that one goes first."""
+    """The directory refuses an endpoint that it lists for another shard. So that one goes first.
+
+    No order helps two shards that swap their ports.
+    """
     former = {row.name: set(row.endpoints) for row in listed}
     waiting, ordered = list(corrections), []
 
