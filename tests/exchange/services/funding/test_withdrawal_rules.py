@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import math
+from unittest import mock
+
 import pytest
 
 from exchange.api.v1.risk_service_pb2 import AccountLimits
 from exchange.client import ClientError, RefusedError, UnavailableError
+from exchange.client.transport import retry
 from exchange.services.funding import customer_requests
 from exchange.services.identity.schema import LOGINS
 from tests.customer_rig import enrolled
@@ -201,16 +205,19 @@ async def test_withdrawals_and_reconciliation_need_every_shard(tmp_path):
         await d.v.stop_shard("s2")
         views = [d.v.context(name).shards[1] for name in ("funding", "clearing")]
         await eventually(lambda: all(one.is_down for one in views))
-        hasty = d.v.client(token=token, timeout=3)  # a client retries an outage until its deadline
-        assert await refusal(d.withdraw("10", hasty, asset="USD", **ANN)) == "SHARD_UNAVAILABLE"
-        with pytest.raises(UnavailableError, match="shard s2 is unavailable"):
-            await call(hasty, "ReviewPayment", id=key, decision="claim")
+        clerk = d.v.client(token=token)
+        # Without retries: on a busy machine, the deadline could cut off the last one.
+        with mock.patch.multiple(retry, ANSWER_SHARE=1, ANSWER_S_MAX=math.inf):
+            withdrawal = d.withdraw("10", clerk, asset="USD", **ANN)
+            assert await refusal(withdrawal) == "SHARD_UNAVAILABLE"
+            with pytest.raises(UnavailableError, match="shard s2 is unavailable"):
+                await call(clerk, "ReviewPayment", id=key, decision="claim")
         (only,) = (await d.staff("ListWithdrawals")).payments
         assert only.state == "approved"
         assert "gave no ledger" in await exctl(d.v, "funding", "reconcile", code=1)
         await d.v.start_shard("s2")
         await eventually(lambda: not any(one.is_down for one in views))
-        await call(d.v.client(token=token), "ReviewPayment", id=key, decision="claim")
+        await call(clerk, "ReviewPayment", id=key, decision="claim")
 
 
 @pytest.mark.promise("back-office/funding.md", "A lost address refunds only an unsent withdrawal")
