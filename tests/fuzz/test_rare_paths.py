@@ -10,14 +10,14 @@ from tests.fuzz.rare_paths import read_logs
 from tests.fuzz.steps import told
 from tests.fuzz.twins import difference_of
 
-PARTS = 8
+PARTS = 32
 
 
 @pytest.mark.skipif(NATIVE not in BUILT_ENGINES, reason="the native engine is not built")
 @pytest.mark.parametrize("part", range(PARTS))
 def test_the_engines_agree_on_rare_risk_paths(part):
     logs = read_logs()[part::PARTS]
-    assert len(logs) > 30
+    assert len(logs) > 10
     for log in logs:
         difference = difference_of(log.entries, log.new_engine)
         assert not difference, "\n".join([f"rules {log.rules}", *told(log.entries), difference])
