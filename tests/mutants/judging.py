@@ -31,6 +31,10 @@ class Outcome(NamedTuple):
     failed: list[str]
 
 
+class NotRun(SystemExit):
+    """pytest ended before its first test."""
+
+
 def environment(tree, **settings):
     """Child processes of a test import the copy too. This module is its plugin."""
     options = f"{CI_SEED} -p tests.mutants.judging"
@@ -92,7 +96,7 @@ def run(tree, command, **settings):
         )
     reports = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     if status and (not reports or status == pytest.ExitCode.USAGE_ERROR):
-        raise SystemExit(f"the tests did not run; see {tree / 'pytest.log'}")
+        raise NotRun(f"the tests did not run; see {tree / 'pytest.log'}")
     not_passed = {test for test, outcome, _ in reports if outcome != "passed"}
     seconds = defaultdict(float)
     for test, _, duration in reports:
@@ -108,7 +112,12 @@ def run_tests(tree, tests, *options, **settings):
     in_order = ("--maxschedchunk=1", "--randomly-dont-reorganize", "--exitfirst")
     command = [sys.executable, "-m", "pytest", *CI_TIERS, *workers, *in_order]
     command += [*options, "@tests.txt"]
-    return run(tree, command, **settings)
+    try:
+        return run(tree, command, **settings)
+    except NotRun:
+        if "LOCKSTEP_MUTANT" not in settings:
+            raise
+        return Outcome({}, tests[:1])  # the fault breaks an import of pytest's plugins
 
 
 def read_reached(path):

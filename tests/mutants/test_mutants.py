@@ -131,6 +131,15 @@ def test_a_fault_is_found_by_a_test_that_reaches_it_or_survives(tmp_path, bounda
 
 
 @pytest.mark.slow
+def test_a_fault_that_keeps_pytest_from_starting_is_found(tmp_path, boundary_fault):
+    (tmp_path / "conftest.py").write_text("from sizes import fits\nassert not fits(10)\n")
+    (tmp_path / "tests/test_any.py").write_text("def test_any(): pass\n")
+    test = "tests/test_any.py::test_any"
+
+    assert judging.find_failure(tmp_path, 7, {test: 0}, minutes=10) == (test, 0)
+
+
+@pytest.mark.slow
 def test_an_endless_loop_in_native_code_is_found_and_leaves_no_process(
     tmp_path, boundary_fault, monkeypatch
 ):
