@@ -16,6 +16,7 @@ from exchange.services.clearing.accounts import charges
 from exchange.services.clearing.accounts.restatement import replace_trade
 from exchange.services.clearing.amounts import unit_of, unit_size, value_at
 from exchange.services.clearing.assets.bonds import accrued_amount
+from exchange.services.clearing.books import opening_prices
 from exchange.services.clearing.books.chart_of_accounts import CUSTOMERS, FEES
 from exchange.services.clearing.books.future_costs import is_dated
 from exchange.services.clearing.books.history import ORDER_COLUMNS
@@ -191,6 +192,7 @@ def revise(books: ClearingBooks, event: TradeBusted | TradeCorrected) -> None:
     old = books.history.trade(event.trade_id)
     if old is None:
         _revise_opening_balance(books, instrument, event)
+        _revise_opening_mark(books, instrument, event)
         return
     orders = event.buy.order_id, event.sell.order_id
     new = rebook(books, old, orders, event if isinstance(event, TradeCorrected) else None)
@@ -261,11 +263,23 @@ def _revise_mark(books: ClearingBooks, instrument: Instrument, trade: TradeRow) 
     if not books.has_risk_model(instrument):  # a replay must repeat what release 0.2.0 did
         marks.put(key, (trade.status == "busted" and instrument.reference_price) or trade.price)
         return
-    stated = stated_price(books, key, trade.date)
-    if price := standing_price(books, key, stated, books.head.last_trade):
-        marks.put(key, price)
+    _mark_at_standing_price(books, key, trade.date)
+
+
+def _revise_opening_mark(
+    books: ClearingBooks, instrument: Instrument, event: TradeBusted | TradeCorrected
+) -> None:
+    wrong_price = event.former_price if isinstance(event, TradeCorrected) else event.price
+    is_kept = opening_prices.follow_revision(books, event)
+    if is_kept and books.market.mark(instrument) == wrong_price:
+        _mark_at_standing_price(books, instrument.instrument_id, books.head.date)
+
+
+def _mark_at_standing_price(books: ClearingBooks, key: int, day: str) -> None:
+    if price := standing_price(books, key, stated_price(books, key, day), books.head.last_trade):
+        books.market.marks.put(key, price)
     else:
-        marks.drop(key)
+        books.market.marks.drop(key)
 
 
 def _revise_opening_balance(

@@ -17,7 +17,7 @@ from exchange.model.money.margin import MarginTermsChanged
 from exchange.model.money.perpetual import MarginMode
 from exchange.model.store.namespaces import CLEARING_DUE
 from exchange.services.clearing.amounts import text, value_at
-from exchange.services.clearing.books import future_costs
+from exchange.services.clearing.books import future_costs, opening_prices
 from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import Leg
 from exchange.services.clearing.books.shard_events import book_id, listing, note_margin
@@ -171,6 +171,7 @@ def open_from(books: ClearingBooks, engine: Engine, shard: int) -> None:
     for record in engine.records(CLEARING_DUE, EXPIRY_DELAY, 1):
         if record.key == EXPIRY_DELAY:
             books.head.fence_delays[shard] = number_in(record.value)
+    last_trades = opening_prices.last_trades(engine)
     for listed, phase, last_price, _ in engine.instruments():
         if (instrument := listing(books, shard, listed) if books.shards else listed) is None:
             continue
@@ -179,13 +180,14 @@ def open_from(books: ClearingBooks, engine: Engine, shard: int) -> None:
         market.phases.put(key, phase)
         if perpetual := engine.perpetual(listed.instrument_id):
             market.perpetuals.put(key, perpetual.mark)
-        if shard in books.engine_rules and (risk := engine.instrument_risk(listed.instrument_id)):
+        risk = engine.instrument_risk(listed.instrument_id)
+        if risk and shard in books.engine_rules:
             note_margin(books, shard, MarginTermsChanged(risk.margin))
             note_margin(books, shard, risk.supplied)
             market.valuations.put(key, replace(risk.valuation, instrument_id=key))
             set_anchor(books, key, risk.mark)
-        if last_price:
-            market.set_mark(key, last_price, books.head)
+        trades = last_trades.get(listed.instrument_id, [])
+        opening_prices.take_last_price(books, instrument, last_price, risk, trades)
         if instrument.expiry_ts_ns and instrument.status != InstrumentStatus.RETIRED:
             books.expiries.put(key, instrument.expiry_ts_ns)
     for member in engine.members():

@@ -17,6 +17,7 @@ from exchange.services.clearing.amounts import text, value_at
 from exchange.services.clearing.books.records import (
     AccountJournalRow,
     BooksHeader,
+    OpeningTrades,
     StatedPrice,
     TermsChange,
     TradeRow,
@@ -53,6 +54,7 @@ class ClearingMarket:
         self.traded_on = TrackedTable(db, "traded_on", int, int)
         self.marks = TrackedTable(db, "mark", int, int)
         self.stated = TrackedTable(db, "stated_price", int, StatedPrice)
+        self.opening_trades = TrackedTable(db, "opening_trades", int, OpeningTrades)
         self.margin_terms = TrackedTable(db, "margin_terms", int, MarginTerms)
         self.supplied = TrackedTable(db, "supplied", int, MarkChanged)
         self.valuations = TrackedTable(db, "valuation", int, ValuationChanged)

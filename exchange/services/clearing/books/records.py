@@ -70,6 +70,20 @@ class StatedPrice(msgspec.Struct, frozen=True):
     after_trade: int
 
 
+class OpeningTrades(msgspec.Struct):
+    """The trades behind the mark with which the books were opened from a snapshot.
+
+    Attributes:
+        stated: that mark.
+        prices: the ids and prices of those that still stand, the newest first.
+        reference_price: what applies if none does.
+    """
+
+    stated: StatedPrice
+    prices: list[tuple[int, int]]
+    reference_price: int
+
+
 class FixingSource(msgspec.Struct):
     """Where an expired option's price came from, in the terms that held at its expiry.
 

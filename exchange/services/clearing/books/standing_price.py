@@ -17,4 +17,9 @@ def stated_price(books: ClearingBooks, key: int, day: str) -> StatedPrice:
 
 def standing_price(books: ClearingBooks, key: int, stated: StatedPrice, last_trade: int) -> int:
     """The mark as of a trade's number, had the busts and corrections been known; 0 = none."""
-    return books.history.last_price(key, stated.after_trade, last_trade) or stated.price
+    if price := books.history.last_price(key, stated.after_trade, last_trade):
+        return price
+    opening = books.market.opening_trades.get(key)
+    if opening is None or opening.stated != stated:
+        return stated.price
+    return opening.prices[0][1] if opening.prices else opening.reference_price

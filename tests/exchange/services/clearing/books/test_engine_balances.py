@@ -81,10 +81,14 @@ def log_of(name):
 
 
 def follow(name, start):
+    return follow_log(log_of(name), start)
+
+
+def follow_log(log, start):
     """Open books after `start` entries, and yield them and the engine then and after each entry."""
     engine, books = build_engine(REFERENCE), ClearingBooks(PlainBooks().books.history.db, {})
     engine.restore(genesis_snapshot(NEWEST_RULES))
-    for entry in log_of(name)[:start]:
+    for entry in log[:start]:
         engine.apply(entry)
     books.head.rules = Rules(calendar="weekdays")
     if start:
@@ -93,7 +97,7 @@ def follow(name, start):
     else:
         books.note_rules(0, NEWEST_RULES)
     yield books, engine
-    for entry in log_of(name)[start:]:
+    for entry in log[start:]:
         fold(books, [EventBatch(engine.apply(entry))])
         yield books, engine
 
@@ -126,6 +130,53 @@ def test_books_from_a_snapshot_end_as_those_from_the_whole_log(name):
             assert not compare(books, {0: engine}).breaks
         ends.append(state(books))
     assert ends[1:] == ends[:-1]
+
+
+def trade(number, price):
+    return f"> new m2 S{number} ABC sell 1 @ {price}\n> new m1 B{number} ABC buy 1 @ {price}\n"
+
+
+def opened_at_each_entry(text):
+    """The books at the end of a scenario, for each entry at which they can be opened."""
+    log = venue_after(text)._log  # noqa: SLF001 - a run does not return its log
+    return [list(follow_log(log, start))[-1][0] for start in range(len(log) + 1)]
+
+
+QUOTES = "> new m1 BID ABC buy 1 @ 100.50\n> new m2 ASK ABC sell 1 @ 101.00\n"
+
+
+@pytest.mark.parametrize(
+    ("reference", "steps", "mark"),
+    [
+        ("ref=100.00", "", 103),
+        ("ref=100.00", QUOTES, 103),
+        ("ref=100.00", "> mark ABC price=101.00 valid=+1h\n", 103),
+        ("ref=100.00", "> day_ends +1h\ntime +2h\n> update ABC ref=90.00\n", 90),
+        ("ref=100.00", "> bust T1\n", 100),
+        ("ref=103.00", "> correct T1 price=101.00\n", 101),
+        ("ref=100.00", "> correct T1 price=101.00\n> bust T1\n", 100),
+        ("ref=100.00", trade(2, "103.00") + "> bust T1\n", 103),
+        ("ref=100.00", trade(2, "103.00") + "> correct T1 price=95.00\n", 103),
+        ("ref=100.00", trade(2, "102.00") + "> bust T1\n", 102),
+        ("ref=100.00", trade(2, "102.00") + "> bust T2\n", 103),
+        ("ref=100.00", trade(2, "102.00") + "> bust T1\n> bust T2\n", 100),
+        ("", trade(2, "102.00") + "> bust T2\n", 103),
+        ("", "> bust T1\n", 0),
+    ],
+)
+def test_books_opened_at_any_entry_have_the_mark_of_the_standing_trades(reference, steps, mark):
+    text = f"instrument ABC tick=0.01 lot=1 {reference}\n" + trade(1, "103.00") + steps
+    assert {books.market.marks.get(1, 0) for books in opened_at_each_entry(text)} == {mark * PX}
+
+
+def test_a_bust_of_a_trade_from_before_the_opening_revises_an_expiry():
+    text = (
+        "instrument ABC tick=0.01 lot=1 ref=100.00\n"
+        "instrument CALL tick=0.01 lot=1 asset_class=option contract_multiplier=100 "
+        "underlying=ABC expiry=+1h strike=100 option_type=call\n"
+        f"{trade(1, '103.00')}time +3601s\n> deposit m1 USD 1\n> bust T1\n"
+    )
+    assert {books.fixings[2] for books in opened_at_each_entry(text)[:-1]} == {(0, 1)}
 
 
 def first_with(name, table):

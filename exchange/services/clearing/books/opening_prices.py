@@ -1,0 +1,68 @@
+"""The marks of books that are opened from an engine snapshot.
+
+Such books have no history of the earlier trades. So that a bust or correction of one can still
+revise the mark, they keep the prices of each instrument's last trades.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+
+from exchange.engine.port import Engine
+from exchange.engine.risk_views import InstrumentRiskView, TradeStatus
+from exchange.model.market.instrument import Instrument
+from exchange.model.money.risk_event import TradeBusted, TradeCorrected
+from exchange.model.money.valuation import PriceSource
+from exchange.model.orders.trade_record import DARK_TRADE
+from exchange.services.clearing.books.open_state import ClearingBooks
+from exchange.services.clearing.books.records import OpeningTrades, StatedPrice
+
+TRADES_READ = 100_000
+"""How many of the engine's newest trades are read, of all instruments together."""
+TRADES_KEPT = 1_000
+"""How many are kept of one instrument. Once all are busted, the reference price applies."""
+
+TradePrices = list[tuple[int, int]]
+"""Trade ids with their prices, the newest first."""
+
+
+def last_trades(engine: Engine) -> dict[int, TradePrices]:
+    """The newest lit trades that can still be revised, by the engine's instrument id."""
+    usage = engine.usage()
+    ids = range(usage.first_recent_trade_id, usage.first_recent_trade_id + usage.trades)
+    found: defaultdict[int, TradePrices] = defaultdict(list)
+    for trade in map(engine.trade_record, reversed(ids[-TRADES_READ:])):
+        if trade and trade.status == TradeStatus.STANDS and not trade.day_trades & DARK_TRADE:
+            found[trade.instrument_id].append((trade.trade_id, trade.price))
+    return {key: trades[:TRADES_KEPT] for key, trades in found.items()}
+
+
+def take_last_price(
+    books: ClearingBooks,
+    instrument: Instrument,
+    last_price: int,
+    risk: InstrumentRiskView | None,
+    trades: TradePrices,
+) -> None:
+    """Mark an instrument at its last price, unless the engine has left that for the reference."""
+    if not last_price or (risk and risk.source == PriceSource.REFERENCE):
+        return
+    market, key = books.market, instrument.instrument_id
+    market.marks.put(key, last_price)
+    stated = market.stated.put(key, StatedPrice(last_price, books.head.last_trade))
+    if trades and trades[0][1] == last_price:
+        market.opening_trades.put(key, OpeningTrades(stated, trades, instrument.reference_price))
+
+
+def follow_revision(books: ClearingBooks, event: TradeBusted | TradeCorrected) -> bool:
+    """Revise one of the kept trades. Returns whether it is one of them."""
+    opening = books.market.opening_trades.get(event.instrument_id)
+    if opening is None or event.trade_id not in (prices := dict(opening.prices)):
+        return False
+    if isinstance(event, TradeCorrected):
+        prices[event.trade_id] = event.price
+    else:
+        del prices[event.trade_id]
+    opening.prices = list(prices.items())
+    books.market.opening_trades.put(event.instrument_id, opening)
+    return True
