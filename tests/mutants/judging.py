@@ -65,7 +65,7 @@ class Recorder:
 
 
 def pytest_configure(config):
-    # Removed, so that neither a worker nor a test's own pytest records anything.
+    # Both settings go, so that no worker records anything or needs this plugin.
     if path := os.environ.pop("LOCKSTEP_OUTCOMES", None):
         os.environ["PYTEST_ADDOPTS"] = CI_SEED
         config.pluginmanager.register(Recorder(path))
