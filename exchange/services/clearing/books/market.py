@@ -95,7 +95,9 @@ class ClearingMarket:
     def set_mark(self, key: int, price: int, head: BooksHeader) -> int:
         """Set a mark without a trade. If it is unchanged, a bust can still revise it."""
         if price != self.marks.get(key):
-            self.stated.put(key, StatedPrice(price, head.last_trade))
+            stated = self.stated.put(key, StatedPrice(price, head.last_trade))
+            if key in self.opening_trades and self.opening_trades[key].stated == stated:
+                self.opening_trades.drop(key)  # they would pass for the source of this price
         return self.marks.put(key, price)
 
     def put_instrument(self, instrument: Instrument, head: BooksHeader) -> None:

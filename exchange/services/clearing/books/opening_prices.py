@@ -1,7 +1,9 @@
 """The marks of books that are opened from an engine snapshot.
 
 Such books have no history of the earlier trades. So that a bust or correction of one can still
-revise the mark, they keep the prices of each instrument's last trades.
+revise the mark, they keep the prices of the day's trades that the engine still has. If none of
+those stands, the reference price applies. A payment waits if that is far from the opening price
+(`valuation_price.doubt`).
 """
 
 from __future__ import annotations
@@ -13,28 +15,34 @@ from exchange.engine.risk_views import InstrumentRiskView, TradeStatus
 from exchange.model.market.instrument import Instrument
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.model.money.valuation import PriceSource
-from exchange.model.orders.trade_record import DARK_TRADE
+from exchange.model.orders.trade_record import DARK_TRADE, TradeRecord
 from exchange.services.clearing.books.open_state import ClearingBooks
 from exchange.services.clearing.books.records import OpeningTrades, StatedPrice
 
-TRADES_READ = 100_000
-"""How many of the engine's newest trades are read, of all instruments together."""
-TRADES_KEPT = 1_000
-"""How many are kept of one instrument. Once all are busted, the reference price applies."""
+TRADES_MAX = 1_000
+"""How many trades of one instrument are kept."""
 
 TradePrices = list[tuple[int, int]]
 """Trade ids with their prices, the newest first."""
 
 
 def last_trades(engine: Engine) -> dict[int, TradePrices]:
-    """The newest lit trades that can still be revised, by the engine's instrument id."""
+    """Today's newest lit trades that can still be revised, by the engine's instrument id."""
     usage = engine.usage()
     ids = range(usage.first_recent_trade_id, usage.first_recent_trade_id + usage.trades)
     found: defaultdict[int, TradePrices] = defaultdict(list)
-    for trade in map(engine.trade_record, reversed(ids[-TRADES_READ:])):
-        if trade and trade.status == TradeStatus.STANDS and not trade.day_trades & DARK_TRADE:
+    for trade in filter(None, map(engine.trade_record, reversed(ids))):
+        if _is_before(engine, trade, usage.day_start_ns):
+            break
+        if trade.status == TradeStatus.STANDS and not trade.day_trades & DARK_TRADE:
             found[trade.instrument_id].append((trade.trade_id, trade.price))
-    return {key: trades[:TRADES_KEPT] for key, trades in found.items()}
+    return {key: trades[:TRADES_MAX] for key, trades in found.items()}
+
+
+def _is_before(engine: Engine, trade: TradeRecord, ts_ns: int) -> bool:
+    """A trade's record has no time, but the order that it filled has not changed since."""
+    orders = map(engine.order, (trade.buy_order_id, trade.sell_order_id))
+    return any(order and order.last_ts_ns < ts_ns for order in orders)
 
 
 def take_last_price(
@@ -44,13 +52,16 @@ def take_last_price(
     risk: InstrumentRiskView | None,
     trades: TradePrices,
 ) -> None:
-    """Mark an instrument at its last price, unless the engine has left that for the reference."""
+    """Mark an instrument at its last price, and keep the trades that gave that price.
+
+    If the engine values it at the reference price, the last price is a former day's and is ignored.
+    """
     if not last_price or (risk and risk.source == PriceSource.REFERENCE):
         return
     market, key = books.market, instrument.instrument_id
     market.marks.put(key, last_price)
     stated = market.stated.put(key, StatedPrice(last_price, books.head.last_trade))
-    if trades and trades[0][1] == last_price:
+    if trades and trades[0][1] == last_price:  # else an index or an ex-date set it
         market.opening_trades.put(key, OpeningTrades(stated, trades, instrument.reference_price))
 
 

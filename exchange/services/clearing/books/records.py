@@ -74,7 +74,7 @@ class OpeningTrades(msgspec.Struct):
     """The trades behind the mark with which the books were opened from a snapshot.
 
     Attributes:
-        stated: that mark.
+        stated: that mark. These trades count only for it, not for a price that is stated later.
         prices: the ids and prices of those that still stand, the newest first.
         reference_price: what applies if none does.
     """

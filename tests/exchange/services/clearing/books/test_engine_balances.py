@@ -142,6 +142,7 @@ def opened_at_each_entry(text):
     return [list(follow_log(log, start))[-1][0] for start in range(len(log) + 1)]
 
 
+NEXT_DAY = "> day_ends +1m\ntime +2m\n"
 QUOTES = "> new m1 BID ABC buy 1 @ 100.50\n> new m2 ASK ABC sell 1 @ 101.00\n"
 
 
@@ -151,7 +152,7 @@ QUOTES = "> new m1 BID ABC buy 1 @ 100.50\n> new m2 ASK ABC sell 1 @ 101.00\n"
         ("ref=100.00", "", 103),
         ("ref=100.00", QUOTES, 103),
         ("ref=100.00", "> mark ABC price=101.00 valid=+1h\n", 103),
-        ("ref=100.00", "> day_ends +1h\ntime +2h\n> update ABC ref=90.00\n", 90),
+        ("ref=100.00", NEXT_DAY + "> update ABC ref=90.00\n", 90),
         ("ref=100.00", "> bust T1\n", 100),
         ("ref=103.00", "> correct T1 price=101.00\n", 101),
         ("ref=100.00", "> correct T1 price=101.00\n> bust T1\n", 100),
@@ -160,6 +161,14 @@ QUOTES = "> new m1 BID ABC buy 1 @ 100.50\n> new m2 ASK ABC sell 1 @ 101.00\n"
         ("ref=100.00", trade(2, "102.00") + "> bust T1\n", 102),
         ("ref=100.00", trade(2, "102.00") + "> bust T2\n", 103),
         ("ref=100.00", trade(2, "102.00") + "> bust T1\n> bust T2\n", 100),
+        ("ref=100.00", trade(2, "105.00") + NEXT_DAY + trade(3, "107.00") + "> bust T3\n", 104),
+        (
+            "ref=100.00",
+            "> update ABC ref=90.00\n> bust T1\n> update ABC ref=103.00\n"
+            + trade(2, "104.00")
+            + "> bust T2\n",
+            103,
+        ),
         ("", trade(2, "102.00") + "> bust T2\n", 103),
         ("", "> bust T1\n", 0),
     ],
