@@ -13,10 +13,15 @@ from tests.fuzz.twins import difference_of
 PARTS = 32
 
 
+@pytest.fixture(scope="module")
+def all_logs():
+    return read_logs()
+
+
 @pytest.mark.skipif(NATIVE not in BUILT_ENGINES, reason="the native engine is not built")
 @pytest.mark.parametrize("part", range(PARTS))
-def test_the_engines_agree_on_rare_risk_paths(part):
-    logs = read_logs()[part::PARTS]
+def test_the_engines_agree_on_rare_risk_paths(all_logs, part):
+    logs = all_logs[part::PARTS]
     assert len(logs) > 10
     for log in logs:
         difference = difference_of(log.entries, log.new_engine)
