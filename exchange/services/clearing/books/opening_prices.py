@@ -2,8 +2,7 @@
 
 Such books have no history of the earlier trades. So that a bust or correction of one can still
 revise the mark, they keep the prices of the day's trades that the engine still has. If none of
-those stands, the reference price applies. A payment waits if that is far from the opening price
-(`valuation_price.doubt`).
+those stands, the reference price applies, even if the engine has retired an earlier trade.
 """
 
 from __future__ import annotations
