@@ -269,9 +269,8 @@ def _revise_mark(books: ClearingBooks, instrument: Instrument, trade: TradeRow) 
 def _revise_opening_mark(
     books: ClearingBooks, instrument: Instrument, event: TradeBusted | TradeCorrected
 ) -> None:
-    wrong_price = event.former_price if isinstance(event, TradeCorrected) else event.price
-    is_kept = opening_prices.follow_revision(books, event)
-    if is_kept and books.market.mark(instrument) == wrong_price:
+    former_price = opening_prices.follow_revision(books, event)
+    if books.market.mark(instrument) == former_price:
         _mark_at_standing_price(books, instrument.instrument_id, books.head.date)
 
 

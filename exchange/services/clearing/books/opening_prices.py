@@ -57,22 +57,24 @@ def take_last_price(
     """
     if not last_price or (risk and risk.source == PriceSource.REFERENCE):
         return
-    market, key = books.market, instrument.instrument_id
+    market = books.market
+    key = instrument.instrument_id
     market.marks.put(key, last_price)
     stated = market.stated.put(key, StatedPrice(last_price, books.head.last_trade))
     if trades and trades[0][1] == last_price:  # else an index or an ex-date set it
         market.opening_trades.put(key, OpeningTrades(stated, trades, instrument.reference_price))
 
 
-def follow_revision(books: ClearingBooks, event: TradeBusted | TradeCorrected) -> bool:
-    """Revise one of the kept trades. Returns whether it is one of them."""
+def follow_revision(books: ClearingBooks, event: TradeBusted | TradeCorrected) -> int | None:
+    """Revise one of the kept trades. Returns its former price; None if it is not one of them."""
     opening = books.market.opening_trades.get(event.instrument_id)
     if opening is None or event.trade_id not in (prices := dict(opening.prices)):
-        return False
+        return None
+    former_price = prices[event.trade_id]
     if isinstance(event, TradeCorrected):
         prices[event.trade_id] = event.price
     else:
         del prices[event.trade_id]
     opening.prices = list(prices.items())
     books.market.opening_trades.put(event.instrument_id, opening)
-    return True
+    return former_price
