@@ -26,6 +26,7 @@ PROTO = """\
 syntax = "proto3";
 package exchange.api.v1;
 import "exchange/api/v1/options.proto";
+option go_package = "lockstep/exchange/api/v1;apiv1";
 message Quote { int64 price = 1; }
 service QuoteService {
   // One price.
@@ -150,6 +151,17 @@ def test_an_incomplete_rpc_fails_the_build(tmp_path, options, problem):
     write_proto(tmp_path, options)
 
     with pytest.raises(ValueError, match=re.escape(f"QuoteService.GetQuote: {problem}")):
+        generate(tmp_path, tmp_path)
+    assert generated(tmp_path) == {}
+
+
+@pytest.mark.parametrize("option", ["", 'option go_package = "lockstep/quotes";'])
+def test_a_file_outside_the_go_package_fails_the_build(tmp_path, option):
+    write_proto(tmp_path, PUBLIC + "};")
+    proto = tmp_path / "proto/exchange/api/v1/quote.proto"
+    proto.write_text(re.sub("option go_package.*", option, proto.read_text()))
+
+    with pytest.raises(ValueError, match=r"quote\.proto: it needs the line option go_package"):
         generate(tmp_path, tmp_path)
     assert generated(tmp_path) == {}
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from exchange.codegen import native_codec, order_terms
 from exchange.codegen.client_methods import blocking_calls, plain_calls
-from exchange.codegen.declarations import RpcDeclaration, problems, read_declarations
+from exchange.codegen.declarations import RpcDeclaration, file_problems, problems, read_declarations
 from exchange.codegen.protobuf_version import with_oldest_protobuf
 
 COMMON_PROTO = "proto/exchange/api/v1/common.proto"
@@ -26,8 +26,10 @@ from __future__ import annotations
 
 def generate(root: Path, target: Path) -> None:
     """Write stubs, RPC index and client methods. Raises ValueError before it writes anything."""
-    rpcs = read_declarations(compile_descriptors(root))
-    found = [f"{rpc.method.full_name}: {problem}" for rpc in rpcs for problem in problems(rpc)]
+    descriptors = compile_descriptors(root)
+    rpcs = read_declarations(descriptors)
+    found = list(file_problems(descriptors))
+    found += [f"{rpc.method.full_name}: {problem}" for rpc in rpcs for problem in problems(rpc)]
     names = Counter(rpc.method.name for rpc in rpcs)
     found += [f"{name}: two RPCs have this name" for name, count in names.items() if count > 1]
     if found:

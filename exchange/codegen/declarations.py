@@ -13,6 +13,7 @@ from exchange.rpc.access.permissions import Permission
 
 OF_SERVICES = frozenset({"SPANNING", "PER_SHARD", "PER_SHARD_MERGED"})
 APPROVAL_CASES = ("", "secret", "file", "user", "policy", "always", "private", "far_price")
+GO_PACKAGE = "lockstep/exchange/api/v1;apiv1"
 REST = re.compile(r"(GET|POST|PUT|PATCH|DELETE) /\S+")
 SERVICE_PATH, METHOD_PATH, OPTIONS_PATH = 6, 2, 4
 """Field numbers of descriptor.proto, by which comments are located."""
@@ -59,6 +60,13 @@ def read_declarations(descriptor_set: bytes) -> list[RpcDeclaration]:
                 rules, host = option(method, "rules"), option(service, "host")
                 found.append(RpcDeclaration(method, rules, shards[rules.shard].name, host, methods))
     return found
+
+
+def file_problems(descriptor_set: bytes) -> Iterator[str]:
+    """Our files that lack the common `go_package`, without which protoc generates no Go."""
+    for file in descriptor_pb2.FileDescriptorSet.FromString(descriptor_set).file:
+        if file.name.startswith("exchange/") and file.options.go_package != GO_PACKAGE:
+            yield f'{file.name}: it needs the line option go_package = "{GO_PACKAGE}";'
 
 
 def problems(rpc: RpcDeclaration) -> Iterator[str]:

@@ -25,13 +25,14 @@ _sym_db = _symbol_database.Default()
 from exchange.api.v1 import options_pb2 as exchange_dot_api_dot_v1_dot_options__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%exchange/api/v1/history_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1d\x65xchange/api/v1/options.proto\"7\n\x17ListHistoryFilesRequest\x12\r\n\x05table\x18\x01 \x01(\t\x12\r\n\x05\x61\x66ter\x18\x02 \x01(\t\"7\n\x18ListHistoryFilesResponse\x12\r\n\x05names\x18\x01 \x03(\t\x12\x0c\n\x04more\x18\x02 \x01(\x08\"&\n\x16ReadHistoryFileRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\"\'\n\x17ReadHistoryFileResponse\x12\x0c\n\x04\x64\x61ta\x18\x01 \x01(\x0c\x32\x90\x02\n\x0eHistoryService\x12y\n\x10ListHistoryFiles\x12(.exchange.api.v1.ListHistoryFilesRequest\x1a).exchange.api.v1.ListHistoryFilesResponse\"\x10\xca\xf3\x18\x0c\n\x06public\x10\x0c \x01\x12v\n\x0fReadHistoryFile\x12\'.exchange.api.v1.ReadHistoryFileRequest\x1a(.exchange.api.v1.ReadHistoryFileResponse\"\x0e\xca\xf3\x18\n\n\x06public\x10\x0c\x30\x01\x1a\x0b\xca\xf3\x18\x07historyb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%exchange/api/v1/history_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1d\x65xchange/api/v1/options.proto\"7\n\x17ListHistoryFilesRequest\x12\r\n\x05table\x18\x01 \x01(\t\x12\r\n\x05\x61\x66ter\x18\x02 \x01(\t\"7\n\x18ListHistoryFilesResponse\x12\r\n\x05names\x18\x01 \x03(\t\x12\x0c\n\x04more\x18\x02 \x01(\x08\"&\n\x16ReadHistoryFileRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\"\'\n\x17ReadHistoryFileResponse\x12\x0c\n\x04\x64\x61ta\x18\x01 \x01(\x0c\x32\x90\x02\n\x0eHistoryService\x12y\n\x10ListHistoryFiles\x12(.exchange.api.v1.ListHistoryFilesRequest\x1a).exchange.api.v1.ListHistoryFilesResponse\"\x10\xca\xf3\x18\x0c\n\x06public\x10\x0c \x01\x12v\n\x0fReadHistoryFile\x12\'.exchange.api.v1.ReadHistoryFileRequest\x1a(.exchange.api.v1.ReadHistoryFileResponse\"\x0e\xca\xf3\x18\n\n\x06public\x10\x0c\x30\x01\x1a\x0b\xca\xf3\x18\x07historyB Z\x1elockstep/exchange/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'exchange.api.v1.history_service_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
-  DESCRIPTOR._loaded_options = None
+  _globals['DESCRIPTOR']._loaded_options = None
+  _globals['DESCRIPTOR']._serialized_options = b'Z\036lockstep/exchange/api/v1;apiv1'
   _globals['_HISTORYSERVICE']._loaded_options = None
   _globals['_HISTORYSERVICE']._serialized_options = b'\312\363\030\007history'
   _globals['_HISTORYSERVICE'].methods_by_name['ListHistoryFiles']._loaded_options = None

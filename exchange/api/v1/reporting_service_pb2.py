@@ -26,13 +26,14 @@ from exchange.api.v1 import options_pb2 as exchange_dot_api_dot_v1_dot_options__
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\'exchange/api/v1/reporting_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1d\x65xchange/api/v1/options.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc5\x01\n\x13\x43reateReportRequest\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12.\n\nstart_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12,\n\x08\x65nd_time\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0e\n\x06member\x18\x04 \x01(\t\x12\x0e\n\x06symbol\x18\x05 \x01(\t\x12\x11\n\tthreshold\x18\x06 \x01(\t\x12\x0f\n\x07profile\x18\x07 \x01(\t\"W\n\x14\x43reateReportResponse\x12\x0c\n\x04\x64\x61ta\x18\x01 \x01(\x0c\x12\x11\n\tfile_name\x18\x02 \x01(\t\x12\x0f\n\x07records\x18\x03 \x01(\x04\x12\r\n\x05notes\x18\x04 \x03(\t2\x99\x01\n\x10ReportingService\x12v\n\x0c\x43reateReport\x12$.exchange.api.v1.CreateReportRequest\x1a%.exchange.api.v1.CreateReportResponse\"\x17\xca\xf3\x18\x13\n\x0f\x63ompliance_read\x10\x0c\x30\x01\x1a\r\xca\xf3\x18\treportingb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\'exchange/api/v1/reporting_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1d\x65xchange/api/v1/options.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc5\x01\n\x13\x43reateReportRequest\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12.\n\nstart_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12,\n\x08\x65nd_time\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0e\n\x06member\x18\x04 \x01(\t\x12\x0e\n\x06symbol\x18\x05 \x01(\t\x12\x11\n\tthreshold\x18\x06 \x01(\t\x12\x0f\n\x07profile\x18\x07 \x01(\t\"W\n\x14\x43reateReportResponse\x12\x0c\n\x04\x64\x61ta\x18\x01 \x01(\x0c\x12\x11\n\tfile_name\x18\x02 \x01(\t\x12\x0f\n\x07records\x18\x03 \x01(\x04\x12\r\n\x05notes\x18\x04 \x03(\t2\x99\x01\n\x10ReportingService\x12v\n\x0c\x43reateReport\x12$.exchange.api.v1.CreateReportRequest\x1a%.exchange.api.v1.CreateReportResponse\"\x17\xca\xf3\x18\x13\n\x0f\x63ompliance_read\x10\x0c\x30\x01\x1a\r\xca\xf3\x18\treportingB Z\x1elockstep/exchange/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'exchange.api.v1.reporting_service_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
-  DESCRIPTOR._loaded_options = None
+  _globals['DESCRIPTOR']._loaded_options = None
+  _globals['DESCRIPTOR']._serialized_options = b'Z\036lockstep/exchange/api/v1;apiv1'
   _globals['_REPORTINGSERVICE']._loaded_options = None
   _globals['_REPORTINGSERVICE']._serialized_options = b'\312\363\030\treporting'
   _globals['_REPORTINGSERVICE'].methods_by_name['CreateReport']._loaded_options = None

@@ -25,13 +25,14 @@ _sym_db = _symbol_database.Default()
 from exchange.api.v1 import options_pb2 as exchange_dot_api_dot_v1_dot_options__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\'exchange/api/v1/watchlist_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1d\x65xchange/api/v1/options.proto\"*\n\tWatchlist\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07symbols\x18\x02 \x03(\t\"<\n\x0fWatchlistChange\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0b\n\x03\x61\x64\x64\x18\x02 \x03(\t\x12\x0e\n\x06remove\x18\x03 \x03(\t\"\x16\n\x14GetWatchlistsRequest\"G\n\x15GetWatchlistsResponse\x12.\n\nwatchlists\x18\x01 \x03(\x0b\x32\x1a.exchange.api.v1.Watchlist\"L\n\x17\x43hangeWatchlistsRequest\x12\x31\n\x07\x63hanges\x18\x01 \x03(\x0b\x32 .exchange.api.v1.WatchlistChange\"J\n\x18\x43hangeWatchlistsResponse\x12.\n\nwatchlists\x18\x01 \x03(\x0b\x32\x1a.exchange.api.v1.Watchlist2\xc8\x02\n\x10WatchlistService\x12\x8d\x01\n\rGetWatchlists\x12%.exchange.api.v1.GetWatchlistsRequest\x1a&.exchange.api.v1.GetWatchlistsResponse\"-\xca\xf3\x18)\n\x0fown_credentials\x10\x0b \x01J\x12GET /me/watchlists\x12\x95\x01\n\x10\x43hangeWatchlists\x12(.exchange.api.v1.ChangeWatchlistsRequest\x1a).exchange.api.v1.ChangeWatchlistsResponse\",\xca\xf3\x18(\n\x0fown_credentials\x10\x0bJ\x13POST /me/watchlists\x1a\x0c\xca\xf3\x18\x08identityb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\'exchange/api/v1/watchlist_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1d\x65xchange/api/v1/options.proto\"*\n\tWatchlist\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07symbols\x18\x02 \x03(\t\"<\n\x0fWatchlistChange\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0b\n\x03\x61\x64\x64\x18\x02 \x03(\t\x12\x0e\n\x06remove\x18\x03 \x03(\t\"\x16\n\x14GetWatchlistsRequest\"G\n\x15GetWatchlistsResponse\x12.\n\nwatchlists\x18\x01 \x03(\x0b\x32\x1a.exchange.api.v1.Watchlist\"L\n\x17\x43hangeWatchlistsRequest\x12\x31\n\x07\x63hanges\x18\x01 \x03(\x0b\x32 .exchange.api.v1.WatchlistChange\"J\n\x18\x43hangeWatchlistsResponse\x12.\n\nwatchlists\x18\x01 \x03(\x0b\x32\x1a.exchange.api.v1.Watchlist2\xc8\x02\n\x10WatchlistService\x12\x8d\x01\n\rGetWatchlists\x12%.exchange.api.v1.GetWatchlistsRequest\x1a&.exchange.api.v1.GetWatchlistsResponse\"-\xca\xf3\x18)\n\x0fown_credentials\x10\x0b \x01J\x12GET /me/watchlists\x12\x95\x01\n\x10\x43hangeWatchlists\x12(.exchange.api.v1.ChangeWatchlistsRequest\x1a).exchange.api.v1.ChangeWatchlistsResponse\",\xca\xf3\x18(\n\x0fown_credentials\x10\x0bJ\x13POST /me/watchlists\x1a\x0c\xca\xf3\x18\x08identityB Z\x1elockstep/exchange/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'exchange.api.v1.watchlist_service_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
-  DESCRIPTOR._loaded_options = None
+  _globals['DESCRIPTOR']._loaded_options = None
+  _globals['DESCRIPTOR']._serialized_options = b'Z\036lockstep/exchange/api/v1;apiv1'
   _globals['_WATCHLISTSERVICE']._loaded_options = None
   _globals['_WATCHLISTSERVICE']._serialized_options = b'\312\363\030\010identity'
   _globals['_WATCHLISTSERVICE'].methods_by_name['GetWatchlists']._loaded_options = None
