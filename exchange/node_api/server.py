@@ -18,11 +18,16 @@ from grpc_health.v1 import health, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2_grpc
 from prometheus_client import REGISTRY, CollectorRegistry
 
+from exchange.cancellation import cancel_until_done
 from exchange.config.address import join_address
 from exchange.config.node_config import NodeConfig
 from exchange.errors import OperatorFault
+from exchange.model.venue.editions import LIBRARY_EDITION
 from exchange.node_api.admission import build_door
 from exchange.node_api.cluster_ports import ClusterControl
+from exchange.node_api.forwarding.forwarder import Forwarder
+from exchange.node_api.forwarding.ports import Peers, ServiceCopy
+from exchange.node_api.forwarding.router import Market
 from exchange.node_api.gateway_link.listener import LinkListener
 from exchange.node_api.older_rules.sub_account_limits import SubAccountLimits
 from exchange.node_api.older_rules.sub_account_stops import SubAccountStops
@@ -53,14 +58,15 @@ from exchange.node_api.servicers.runtime.runtime_servicer import RuntimeServicer
 from exchange.node_api.servicers.shards.shard_servicer import ShardServicer
 from exchange.node_api.servicers.shards.shard_transfer_servicer import ShardTransferServicer
 from exchange.node_api.session.codec_choice import build_codec
+from exchange.rpc.access.auth import Metadata
 from exchange.rpc.access.call_limits.callers import CallLimiter
 from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.account_scope import AccountScope
 from exchange.rpc.call import Policy
-from exchange.rpc.catalogue import node_services
+from exchange.rpc.catalogue import hosted_services, node_services
 from exchange.rpc.dispatch import Dispatcher
 from exchange.rpc.health_service import HealthService
-from exchange.rpc.market_data.live_reader import HEARTBEAT_S
+from exchange.rpc.heartbeats import HEARTBEAT_S
 from exchange.rpc.market_data.market_data_servicer import MarketDataServicer
 from exchange.rpc.market_data.reference_data_servicer import ReferenceDataServicer
 from exchange.rpc.metrics import call_metrics
@@ -105,7 +111,8 @@ class NodeApiServer:
         registry: where the call counters go.
         only_status: for a node without a market: ClusterService answers, and the core's
             `refuse_reads` is the answer of all others.
-        heartbeat_s: idle seconds after which a stream tells that it lives.
+        heartbeat_s: idle seconds after which a stream sends a heartbeat, at most.
+        peers: the other nodes; None for a node that runs alone.
 
     Raises:
         OperatorFault: a certificate or token file cannot be used.
@@ -123,6 +130,7 @@ class NodeApiServer:
         registry: CollectorRegistry = REGISTRY,
         only_status: bool = False,
         heartbeat_s: float = HEARTBEAT_S,
+        peers: Peers | None = None,
     ) -> None:
         self._config, self._replay = config, replay
         self._codec = codec or build_codec(config.codec)
@@ -134,12 +142,14 @@ class NodeApiServer:
         limits = config.limits
         callers = CallLimiter(calls_max=limits.calls, caller_calls_max=limits.caller_calls)
         self._health = HealthService(callers)
-        doors = []
-        if has_strangers(config):
-            doors.append(build_door(self._credentials.keys.is_known, limits))
+        self._market = None if only_status else cast("Core", core)
+        market = Market(self._market, self._copies) if self._market is not None else None
+        self._forwarder = Forwarder(config, self._credentials, self._shutdown, market, peers)
+        doors = [build_door(self._is_known, limits)] if has_strangers(config) else []
         self._server = build_server(server_options(config), doors)
         self._fail = core.fail
         self._watch: asyncio.Task[None] | None = None
+        self._forwarding: asyncio.Task[None] | None = None
         dispatcher = Dispatcher(
             authenticator,
             call_metrics(registry),
@@ -149,11 +159,12 @@ class NodeApiServer:
             fail=core.fail,
             deadline_s_max=limits.deadline_s_max,
             message_bytes_max=limits.message_bytes,
+            sources=self._credentials.sources,
+            edition=lambda: market.core.directory.edition if market else LIBRARY_EDITION,
         )
         self._streams = dispatcher.streams
         self._credentials.on_change = dispatcher.streams.ask_again
         status = ClusterServicer(core, authenticator.mode, cluster)
-        self._market = None if only_status else cast("Core", core)
         self._ouch: OuchListener | None = None
         self._links: LinkListener | None = None
         policies: tuple[Policy, ...] = ()
@@ -173,12 +184,24 @@ class NodeApiServer:
                 _AbsentServicer() if is_refused else servicers[audience][service.name],
                 guard=partial(self._before_call, core, is_open=audience is HealthScope.ANYONE),
                 policies=policies,
+                route=partial(
+                    self._forwarder.route, is_for_readers=audience is not HealthScope.TRADING
+                ),
             )
+        self._forwarder.add_hosted_services(self._server)
         health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
         if config.reflection:
-            reflection_pb2_grpc.add_ServerReflectionServicer_to_server(
-                ReflectionService([*self._audiences, health.SERVICE_NAME], callers), self._server
+            hosted = [service.full_name for service in hosted_services()]
+            reflection = ReflectionService(
+                [*self._audiences, *hosted, health.SERVICE_NAME], callers
             )
+            reflection_pb2_grpc.add_ServerReflectionServicer_to_server(reflection, self._server)
+
+    def _is_known(self, metadata: Metadata) -> bool:
+        return self._credentials.keys.is_known(metadata) or self._forwarder.is_known(metadata)
+
+    def _copies(self, service: str) -> list[ServiceCopy]:
+        return self._runtime.copies(service)
 
     def _before_call(self, core: StatusCore, *, is_open: bool) -> None:
         if not is_open:
@@ -297,6 +320,7 @@ class NodeApiServer:
             await self._ouch.start(self._port)
             log.info("OUCH on %s", self._ouch.endpoint)
         self._watch = asyncio.create_task(self._until_it_ends(), name="server-watch")
+        self._forwarding = asyncio.create_task(self._follow_primary(), name="forwarding")
         await self.show(trading=self._is_trading, reading=self._is_reading)
 
     async def show(self, *, trading: bool, reading: bool) -> None:
@@ -330,9 +354,13 @@ class NodeApiServer:
         if self._ouch is not None:
             self._ouch.stop()
         self.end_streams()
+        self._forwarder.end_streams()
         if not await self._shutdown.settled(STOP_GRACE_S):
             log.warning("calls still run after %s s and are cut off", STOP_GRACE_S)
         await self._server.stop(LAST_WORDS_S)
+        if self._forwarding is not None:
+            cancel_until_done(self._forwarding)
+        await self._forwarder.close()
         if self._links is not None:
             self._links.stop()
 
@@ -340,6 +368,12 @@ class NodeApiServer:
         """Cut the streams of the market: what they tell may be overtaken without a sign."""
         if self._market is not None:
             self._market.feeds.close()
+
+    async def _follow_primary(self) -> None:
+        try:
+            await self._forwarder.run(self._streams.end_movable)
+        except Exception as error:  # outermost: forwarded calls would stay on a deposed primary
+            self._fail(error)
 
     # A node that leads and hears nobody would keep the others from taking over.
     async def _until_it_ends(self) -> None:

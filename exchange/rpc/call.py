@@ -41,6 +41,7 @@ class Call(NamedTuple):
     Attributes:
         routing: see `shards.ROUTING_KEY`.
         nested: only for a bidirectional stream.
+        is_forwarded: the client is connected to another node.
     """
 
     principal: Principal
@@ -48,6 +49,7 @@ class Call(NamedTuple):
     knows_price_scales: bool = True
     routing: str = ""
     nested: NestedCalls | None = None
+    is_forwarded: bool = False
 
     def end_of_stream(self) -> NotServing:
         """The error with which a stream ends when the server stops or may not be read any more."""

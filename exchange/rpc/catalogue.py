@@ -15,6 +15,9 @@ from exchange.api.v1.index import HOST_OF, MODULE_OF, SERVICE_OF
 from exchange.api.v1.options_pb2 import Rules
 from exchange.model.store.namespaces import SHARED_NAMESPACES, SYMBOLS
 
+DIRECT_KEY = "lockstep-direct"
+"""The metadata of a client that finds the right server itself: no node forwards its calls."""
+
 
 class Rpc:
     """The declaration of one RPC: permission, shard rule, approval and REST path.
@@ -84,6 +87,11 @@ def all_rpcs() -> list[Rpc]:
 def node_services() -> list[ServiceDescriptor]:
     """The services that every node serves."""
     return [service_named(name) for name, host in HOST_OF.items() if not host]
+
+
+def hosted_services() -> list[ServiceDescriptor]:
+    """The services that service processes serve."""
+    return [service_named(name) for name, host in HOST_OF.items() if host]
 
 
 def service_named(name: str) -> ServiceDescriptor:

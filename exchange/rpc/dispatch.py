@@ -16,7 +16,15 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from collections.abc import (
+    AsyncGenerator,
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from contextlib import aclosing, asynccontextmanager, contextmanager, nullcontext
 from functools import partial
 from typing import Any, NamedTuple
@@ -26,18 +34,21 @@ from google.protobuf.descriptor import MethodDescriptor, ServiceDescriptor
 from google.protobuf.message import DecodeError, Message
 from grpc import StatusCode, aio
 
-from exchange.errors import InvariantViolation, NotServing, Overloaded, invalid
+from exchange.errors import ClientFault, InvariantViolation, NotServing, Overloaded, invalid
 from exchange.model.notation.price_scale import PRICE_SCALES_KEY
 from exchange.model.store.shards import ROUTING_KEY
+from exchange.model.venue.editions import LIBRARY_EDITION, default_of
 from exchange.rpc.access.access_log import ORIGIN, AccessLog, RequestOrigin
-from exchange.rpc.access.auth import PEER_KEY, AuthContext, Authenticator, Metadata
+from exchange.rpc.access.auth import PEER_KEY, AuthContext, Authenticator, Metadata, peer_address
 from exchange.rpc.access.call_limits.callers import CallerUsage, CallLimiter
+from exchange.rpc.access.call_source import CallSource, CallSources
 from exchange.rpc.access.key_auth import DELEGATION_KEY
-from exchange.rpc.access.open_streams import OpenStreams, metadata_of
+from exchange.rpc.access.open_streams import OpenStreams
 from exchange.rpc.access.permissions import GRANTS, OPERATE, Permission, denied, require
 from exchange.rpc.access.principal import NOBODY
 from exchange.rpc.call import Call, Policy
-from exchange.rpc.catalogue import describe
+from exchange.rpc.catalogue import DIRECT_KEY, describe
+from exchange.rpc.heartbeats import HAS_FAST_HEARTBEATS, HEARTBEAT_KEY
 from exchange.rpc.metrics import CallMetrics, MethodMetrics
 from exchange.rpc.request_stream import RequestStream
 from exchange.rpc.shutdown import Shutdown
@@ -64,6 +75,8 @@ SELF_SERVICE = {Permission.OWN_CREDENTIALS, Permission.OWN_ACCOUNTS}
 """Reads under these are exempt, because every customer's console polls them."""
 
 Context = aio.ServicerContext[Any, Any]
+Route = Callable[[MethodDescriptor, Callable[..., Any]], Callable[..., Any]]
+"""Wraps the gRPC handler of an RPC, to decide whether this server answers a call at all."""
 
 
 class BoundRpc(NamedTuple):
@@ -76,6 +89,7 @@ class BoundRpc(NamedTuple):
     is_query: bool
     guard: Callable[[], None]
     permission: Permission | None
+    is_of_own_node: bool = False
 
 
 class Dispatcher:
@@ -91,6 +105,8 @@ class Dispatcher:
         fail: stops the node; for an invariant that a call saw broken.
         message_bytes_max: of one request; the transport's own bound is wider, so that this one
             answers with a name.
+        sources: by default, no forwarded call is accepted.
+        edition: returns the venue's, which decides how often streams send heartbeats.
 
     Attributes:
         streams: that are open.
@@ -107,7 +123,11 @@ class Dispatcher:
         fail: Callable[[BaseException], None],
         deadline_s_max: float,
         message_bytes_max: int,
+        sources: CallSources | None = None,
+        edition: Callable[[], str] = lambda: LIBRARY_EDITION,
     ) -> None:
+        self._sources = sources or CallSources()
+        self._edition = edition
         self.streams = OpenStreams(authenticator, abort)
         self._authenticator = authenticator
         self._metrics = metrics
@@ -127,13 +147,14 @@ class Dispatcher:
         *,
         guard: Callable[[], None] = lambda: None,
         policies: Sequence[Policy] = (),
+        route: Route = lambda _, handle: handle,
     ) -> None:
         """Serve all RPCs of a service, each bound to the servicer's method of the same name.
 
         `guard` is called before each; what it raises is the answer. The last of `policies` is
         the first to see a request.
         """
-        handlers: dict[str, grpc.RpcMethodHandler[Any, Any]] = {}
+        handlers: dict[str, Callable[..., Any]] = {}
         for method in service.methods:
             metrics = self._metrics.method(_kind_of(method), service.full_name, method.name)
             declared = describe(method)
@@ -146,26 +167,21 @@ class Dispatcher:
                 rules.read,
                 guard,
                 Permission(rules.permission) if rules.permission else None,
+                rules.own_node,
             )
             behaviour = getattr(servicer, method.name)
             for policy in policies:
                 behaviour = policy(method, behaviour)
             self._bound[method.name] = rpc, _kind_of(method), behaviour
-            handlers[method.name] = self._bind(rpc, _kind_of(method), behaviour)
-        generic = grpc.method_handlers_generic_handler(service.full_name, handlers)
-        server.add_generic_rpc_handlers((generic,))
-        # A registered method has a queue of its own in gRPC: a flood keeps nobody from the others.
-        server.add_registered_method_handlers(service.full_name, handlers)
+            handlers[method.name] = route(method, self._bind(rpc, _kind_of(method), behaviour))
+        add_handlers(server, service, handlers)
 
-    def _bind(
-        self, rpc: BoundRpc, kind: str, behaviour: Callable[..., Any]
-    ) -> grpc.RpcMethodHandler[Any, Any]:
-        # Without (de)serializers grpc gives and takes bytes; mypy's stubs do not know that.
+    def _bind(self, rpc: BoundRpc, kind: str, behaviour: Callable[..., Any]) -> Callable[..., Any]:
         if kind == "unary":
-            return grpc.unary_unary_rpc_method_handler(self._unary(rpc, behaviour))
+            return self._unary(rpc, behaviour)
         if kind == "server_stream":
-            return grpc.unary_stream_rpc_method_handler(self._server_stream(rpc, behaviour))
-        return grpc.stream_stream_rpc_method_handler(self._bidi_stream(rpc, behaviour))
+            return self._server_stream(rpc, behaviour)
+        return self._bidi_stream(rpc, behaviour)
 
     def _unary(
         self, rpc: BoundRpc, behaviour: Callable[[Any, Call], Awaitable[Message]]
@@ -177,7 +193,7 @@ class Dispatcher:
             code = StatusCode.CANCELLED
             caller: CallerUsage | None = None
             try:
-                call, caller = self._admit(rpc, context)
+                call, caller = self._admit(rpc, self._source(rpc, context))
                 request = self._decode(rpc, raw)
                 waits = rpc.is_query and not call.principal.operator
                 turn = caller.turns if waits else nullcontext()
@@ -243,15 +259,20 @@ class Dispatcher:
             caller: CallerUsage | None = None
             requests = received if isinstance(received, bytes) else RequestStream(received)
             try:
-                call, caller = self._admit(rpc, context)
+                source = self._source(rpc, context)
+                call, caller = self._admit(rpc, source)
+                HAS_FAST_HEARTBEATS.set(self._has_fast_heartbeats(source.metadata))
                 if isinstance(requests, RequestStream):
-                    call = call._replace(nested=_Nested(self, context))
+                    nested = _Nested(self, source)
+                    call = call._replace(nested=nested, is_forwarded=source.is_forwarded)
                 stream = open_stream(call, caller, requests)
                 with self.streams.enter(
                     context,
                     call.principal,
                     is_operator_call=rpc.is_operator_call,
                     ends_itself=rpc.name == ORDER_CHANNEL,
+                    source=source,
+                    may_move=not rpc.is_of_own_node and DIRECT_KEY not in source.metadata,
                 ):
                     async for response in stream:
                         yield response
@@ -272,15 +293,24 @@ class Dispatcher:
 
         return handle
 
-    def _admit(self, rpc: BoundRpc, context: Context) -> tuple[Call, CallerUsage]:
-        metadata = metadata_of(context)
-        request_id = metadata.get(REQUEST_ID_KEY)
-        if request_id:
-            context.set_trailing_metadata(((REQUEST_ID_KEY, request_id[:REQUEST_ID_CHARS_MAX]),))
+    def _source(self, rpc: BoundRpc, context: Context) -> CallSource:
+        try:
+            source = self._sources.of(context)
+        except ClientFault:
+            address = peer_address(context.peer())
+            ORIGIN.set(RequestOrigin(self._access_log, NOBODY, address, rpc.name))
+            raise
+        echo_request_id(context, source.metadata)
+        return source
+
+    def _has_fast_heartbeats(self, metadata: Metadata) -> bool:
+        return HEARTBEAT_KEY in metadata or bool(default_of(self._edition(), "fast_heartbeats"))
+
+    def _admit(self, rpc: BoundRpc, source: CallSource) -> tuple[Call, CallerUsage]:
         if self._shutdown.begun:
             raise NotServing("STOPPING", "this node is stopping; another one, or this one later")
-        call = self._authorize(rpc, metadata, context.auth_context() or {}, rpc.guard)
-        return call, self._callers.enter(call.principal, context.peer)
+        call = self._authorize(rpc, source.metadata, source.auth_context, rpc.guard)
+        return call, self._callers.enter(call.principal, lambda: source.peer)
 
     def _authorize(
         self, rpc: BoundRpc, metadata: Metadata, peer: AuthContext, guard: Callable[[], None]
@@ -333,11 +363,11 @@ class Dispatcher:
 class _Nested:
     """Runs the calls inside one stream through the dispatcher's checks (`NestedCalls`)."""
 
-    def __init__(self, dispatcher: Dispatcher, context: Context) -> None:
+    def __init__(self, dispatcher: Dispatcher, source: CallSource) -> None:
         self._dispatcher = dispatcher
-        self._metadata = metadata_of(context)
-        self._auth_context = context.auth_context() or {}
-        self._peer = context.peer()
+        self._metadata = source.metadata
+        self._auth_context = source.auth_context
+        self._peer = source.peer
 
     def admit(self, rpc: str, delegation: str, routing: str) -> Call:
         if rpc not in self._dispatcher._bound:
@@ -383,10 +413,32 @@ class _Nested:
         return self._dispatcher._told(origin.action if origin else "a nested call", error)
 
 
+def add_handlers(
+    server: aio.Server, service: ServiceDescriptor, handlers: Mapping[str, Callable[..., Any]]
+) -> None:
+    """Serve the RPCs of a service with functions that take and give bytes, by the RPCs' names."""
+    of_kind: dict[str, Callable[..., grpc.RpcMethodHandler[Any, Any]]] = {
+        "unary": grpc.unary_unary_rpc_method_handler,
+        "server_stream": grpc.unary_stream_rpc_method_handler,
+        "bidi_stream": grpc.stream_stream_rpc_method_handler,
+    }
+    bound = {one.name: of_kind[_kind_of(one)](handlers[one.name]) for one in service.methods}
+    generic = grpc.method_handlers_generic_handler(service.full_name, bound)
+    server.add_generic_rpc_handlers((generic,))
+    # A registered method has a queue of its own in gRPC: a flood keeps nobody from the others.
+    server.add_registered_method_handlers(service.full_name, bound)
+
+
 def _kind_of(method: MethodDescriptor) -> str:
     if not method.server_streaming:
         return "unary"
     return "bidi_stream" if method.client_streaming else "server_stream"
+
+
+def echo_request_id(context: Context, metadata: Metadata) -> None:
+    """Return the call's `x-request-id` in its trailing metadata."""
+    if request_id := metadata.get(REQUEST_ID_KEY):
+        context.set_trailing_metadata(((REQUEST_ID_KEY, request_id[:REQUEST_ID_CHARS_MAX]),))
 
 
 async def _close(stream: object) -> None:

@@ -34,7 +34,8 @@ def has_strangers(config: NodeConfig) -> bool:
 
 # Calls of one method stand in one queue until they are taken: members are behind what strangers can
 # put there.
-def _connection_calls(config: NodeConfig) -> int:
+def connection_calls(config: NodeConfig) -> int:
+    """How many calls the server runs at once for one connection."""
     limits = config.limits
     return limits.connection_calls if has_strangers(config) else TRANSPORT_FACTOR * limits.calls
 
@@ -48,7 +49,7 @@ def server_options(config: NodeConfig) -> list[tuple[str, int]]:
         ("grpc.max_receive_message_length", TRANSPORT_FACTOR * config.limits.message_bytes),
         ("grpc.max_send_message_length", SEND_BYTES_MAX),
         # A client learns this bound after its first calls: what it sent beyond it is reset.
-        ("grpc.max_concurrent_streams", _connection_calls(config)),
+        ("grpc.max_concurrent_streams", connection_calls(config)),
         # Calls that came and that we have not taken yet. From 1,000 on gRPC would drop them at
         # random, by resetting their streams: thousands who come at once are to be heard.
         ("grpc.server.max_pending_requests", TRANSPORT_FACTOR * config.limits.calls),

@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from exchange.api.v1 import options_pb2 as exchange_dot_api_dot_v1_dot_options__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n$exchange/api/v1/backup_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1d\x65xchange/api/v1/options.proto\"\x13\n\x11ReadBackupRequest\"0\n\x12ReadBackupResponse\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\"K\n\x11ReadStoresRequest\x12\x10\n\x08services\x18\x01 \x03(\t\x12\x0e\n\x06\x64umped\x18\x02 \x03(\t\x12\x14\n\x0clists_shards\x18\x03 \x01(\x08\"O\n\x12ReadStoresResponse\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12\x0f\n\x07service\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x0c\n\x04\x64\x61ta\x18\x04 \x01(\x0c\x32y\n\rBackupService\x12h\n\nReadBackup\x12\".exchange.api.v1.ReadBackupRequest\x1a#.exchange.api.v1.ReadBackupResponse\"\x0f\xca\xf3\x18\x0b\n\x07service\x10\n0\x01\x32\x8a\x01\n\x12StoreBackupService\x12h\n\nReadStores\x12\".exchange.api.v1.ReadStoresRequest\x1a#.exchange.api.v1.ReadStoresResponse\"\x0f\xca\xf3\x18\x0b\n\x07service\x10\x0c\x30\x01\x1a\n\xca\xf3\x18\x06\x62\x61\x63kupB Z\x1elockstep/exchange/api/v1;apiv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n$exchange/api/v1/backup_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1d\x65xchange/api/v1/options.proto\"\x13\n\x11ReadBackupRequest\"0\n\x12ReadBackupResponse\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\"K\n\x11ReadStoresRequest\x12\x10\n\x08services\x18\x01 \x03(\t\x12\x0e\n\x06\x64umped\x18\x02 \x03(\t\x12\x14\n\x0clists_shards\x18\x03 \x01(\x08\"O\n\x12ReadStoresResponse\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12\x0f\n\x07service\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x0c\n\x04\x64\x61ta\x18\x04 \x01(\x0c\x32|\n\rBackupService\x12k\n\nReadBackup\x12\".exchange.api.v1.ReadBackupRequest\x1a#.exchange.api.v1.ReadBackupResponse\"\x12\xca\xf3\x18\x0e\n\x07service\x10\n\x88\x01\x01\x30\x01\x32\x8a\x01\n\x12StoreBackupService\x12h\n\nReadStores\x12\".exchange.api.v1.ReadStoresRequest\x1a#.exchange.api.v1.ReadStoresResponse\"\x0f\xca\xf3\x18\x0b\n\x07service\x10\x0c\x30\x01\x1a\n\xca\xf3\x18\x06\x62\x61\x63kupB Z\x1elockstep/exchange/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -34,7 +34,7 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
   _globals['DESCRIPTOR']._serialized_options = b'Z\036lockstep/exchange/api/v1;apiv1'
   _globals['_BACKUPSERVICE'].methods_by_name['ReadBackup']._loaded_options = None
-  _globals['_BACKUPSERVICE'].methods_by_name['ReadBackup']._serialized_options = b'\312\363\030\013\n\007service\020\n'
+  _globals['_BACKUPSERVICE'].methods_by_name['ReadBackup']._serialized_options = b'\312\363\030\016\n\007service\020\n\210\001\001'
   _globals['_STOREBACKUPSERVICE']._loaded_options = None
   _globals['_STOREBACKUPSERVICE']._serialized_options = b'\312\363\030\006backup'
   _globals['_STOREBACKUPSERVICE'].methods_by_name['ReadStores']._loaded_options = None
@@ -48,7 +48,7 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_READSTORESRESPONSE']._serialized_start=236
   _globals['_READSTORESRESPONSE']._serialized_end=315
   _globals['_BACKUPSERVICE']._serialized_start=317
-  _globals['_BACKUPSERVICE']._serialized_end=438
-  _globals['_STOREBACKUPSERVICE']._serialized_start=441
-  _globals['_STOREBACKUPSERVICE']._serialized_end=579
+  _globals['_BACKUPSERVICE']._serialized_end=441
+  _globals['_STOREBACKUPSERVICE']._serialized_start=444
+  _globals['_STOREBACKUPSERVICE']._serialized_end=582
 # @@protoc_insertion_point(module_scope)

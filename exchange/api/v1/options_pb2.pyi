@@ -15,7 +15,7 @@ FOR_OPERATORS_FIELD_NUMBER: _ClassVar[int]
 for_operators: _descriptor.FieldDescriptor
 
 class Rules(_message.Message):
-    __slots__ = ("permission", "shard", "symbol", "read", "slow", "prices", "refused_in_transit", "approval", "rest", "rest_unique", "router", "guard", "scope", "kyc", "approval_case", "credential")
+    __slots__ = ("permission", "shard", "symbol", "read", "slow", "prices", "refused_in_transit", "approval", "rest", "rest_unique", "router", "guard", "scope", "kyc", "approval_case", "credential", "own_node")
     class Shard(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         SHARD_UNSPECIFIED: _ClassVar[Rules.Shard]
@@ -62,6 +62,7 @@ class Rules(_message.Message):
     KYC_FIELD_NUMBER: _ClassVar[int]
     APPROVAL_CASE_FIELD_NUMBER: _ClassVar[int]
     CREDENTIAL_FIELD_NUMBER: _ClassVar[int]
+    OWN_NODE_FIELD_NUMBER: _ClassVar[int]
     permission: str
     shard: Rules.Shard
     symbol: str
@@ -78,4 +79,5 @@ class Rules(_message.Message):
     kyc: str
     approval_case: str
     credential: str
-    def __init__(self, permission: _Optional[str] = ..., shard: _Optional[_Union[Rules.Shard, str]] = ..., symbol: _Optional[str] = ..., read: _Optional[bool] = ..., slow: _Optional[bool] = ..., prices: _Optional[bool] = ..., refused_in_transit: _Optional[bool] = ..., approval: _Optional[str] = ..., rest: _Optional[str] = ..., rest_unique: _Optional[str] = ..., router: _Optional[str] = ..., guard: _Optional[str] = ..., scope: _Optional[str] = ..., kyc: _Optional[str] = ..., approval_case: _Optional[str] = ..., credential: _Optional[str] = ...) -> None: ...
+    own_node: bool
+    def __init__(self, permission: _Optional[str] = ..., shard: _Optional[_Union[Rules.Shard, str]] = ..., symbol: _Optional[str] = ..., read: _Optional[bool] = ..., slow: _Optional[bool] = ..., prices: _Optional[bool] = ..., refused_in_transit: _Optional[bool] = ..., approval: _Optional[str] = ..., rest: _Optional[str] = ..., rest_unique: _Optional[str] = ..., router: _Optional[str] = ..., guard: _Optional[str] = ..., scope: _Optional[str] = ..., kyc: _Optional[str] = ..., approval_case: _Optional[str] = ..., credential: _Optional[str] = ..., own_node: _Optional[bool] = ...) -> None: ...

@@ -125,18 +125,39 @@ class PackedAccessEvents(_message.Message):
     def __init__(self, log_id: _Optional[str] = ..., first_number: _Optional[int] = ..., origins: _Optional[_Iterable[bytes]] = ..., rows: _Optional[bytes] = ...) -> None: ...
 
 class HeartbeatRequest(_message.Message):
-    __slots__ = ("instance", "services", "tokens_version", "revocations_version", "covering")
+    __slots__ = ("instance", "services", "tokens_version", "revocations_version", "covering", "forwarding_offers")
+    class ForwardingOffersEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: ForwardingOffer
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[ForwardingOffer, _Mapping]] = ...) -> None: ...
     INSTANCE_FIELD_NUMBER: _ClassVar[int]
     SERVICES_FIELD_NUMBER: _ClassVar[int]
     TOKENS_VERSION_FIELD_NUMBER: _ClassVar[int]
     REVOCATIONS_VERSION_FIELD_NUMBER: _ClassVar[int]
     COVERING_FIELD_NUMBER: _ClassVar[int]
+    FORWARDING_OFFERS_FIELD_NUMBER: _ClassVar[int]
     instance: str
     services: _containers.RepeatedCompositeFieldContainer[ServiceStatus]
     tokens_version: str
     revocations_version: str
     covering: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, instance: _Optional[str] = ..., services: _Optional[_Iterable[_Union[ServiceStatus, _Mapping]]] = ..., tokens_version: _Optional[str] = ..., revocations_version: _Optional[str] = ..., covering: _Optional[_Iterable[str]] = ...) -> None: ...
+    forwarding_offers: _containers.MessageMap[str, ForwardingOffer]
+    def __init__(self, instance: _Optional[str] = ..., services: _Optional[_Iterable[_Union[ServiceStatus, _Mapping]]] = ..., tokens_version: _Optional[str] = ..., revocations_version: _Optional[str] = ..., covering: _Optional[_Iterable[str]] = ..., forwarding_offers: _Optional[_Mapping[str, ForwardingOffer]] = ...) -> None: ...
+
+class ForwardingOffer(_message.Message):
+    __slots__ = ("token", "certificate", "connection_calls", "is_enabled")
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    CERTIFICATE_FIELD_NUMBER: _ClassVar[int]
+    CONNECTION_CALLS_FIELD_NUMBER: _ClassVar[int]
+    IS_ENABLED_FIELD_NUMBER: _ClassVar[int]
+    token: str
+    certificate: bytes
+    connection_calls: int
+    is_enabled: bool
+    def __init__(self, token: _Optional[str] = ..., certificate: _Optional[bytes] = ..., connection_calls: _Optional[int] = ..., is_enabled: _Optional[bool] = ...) -> None: ...
 
 class RevokedCertificates(_message.Message):
     __slots__ = ("issuer", "serial_numbers")

@@ -24,6 +24,7 @@ from exchange.client.errors import DETAILS_KEY, read_fault
 from exchange.model.notation.price_scale import PRICE_SCALES_KEY
 from exchange.model.store.shards import ROUTING_KEY
 from exchange.protocols.gateway_link import frames
+from exchange.rpc.catalogue import DIRECT_KEY
 
 Metadata = tuple[tuple[str, str], ...]
 RpcError = grpc.aio.AioRpcError
@@ -31,7 +32,13 @@ Dial = Callable[[pb.LinkOffer, OnFrame], Awaitable[GatewayLinkClient | None]]
 
 ORDER_CHANNEL = "/exchange.api.v1.OrderService/OrderChannel"
 DELEGATION_KEY = "lockstep-service"
-_CREDENTIAL_KEYS = {"lockstep-member", "lockstep-operator", "authorization", PRICE_SCALES_KEY}
+_CREDENTIAL_KEYS = {
+    "lockstep-member",
+    "lockstep-operator",
+    "authorization",
+    PRICE_SCALES_KEY,
+    DIRECT_KEY,
+}
 
 TICK_S = 0.375
 SILENT_TICKS = 4

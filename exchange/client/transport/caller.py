@@ -49,6 +49,7 @@ from exchange.model.notation.price_scale import PRICE_SCALES_KEY, PriceScale
 from exchange.model.store.shards import PINNED, ROUTING_KEY
 from exchange.protocols.gateway_link.commands import PlainOrder
 from exchange.protocols.gateway_link.reports import AnyReport
+from exchange.rpc.catalogue import DIRECT_KEY
 
 if TYPE_CHECKING:  # the asynchronous stubs are types only; at run time there is one class
     from exchange.api.v1.admin_service_pb2_grpc import AdminServiceAsyncStub
@@ -147,7 +148,8 @@ class Caller:
         self.shard_directory = ShardDirectory()
         self.is_routed = routed
         self._routing = "1" if routed else ""
-        self.metadata = (*_credentials(member, operator, token), (PRICE_SCALES_KEY, "1"))
+        abilities = (PRICE_SCALES_KEY, "1"), (DIRECT_KEY, "1")
+        self.metadata = (*_credentials(member, operator, token), *abilities)
         self._chance = random.Random()
         self._qty_decimals: dict[str, tuple[float, int]] = {}
         self._scales: dict[str, PriceScale] = {}

@@ -251,6 +251,13 @@ DEFAULTS: Final = {
         _since("0.5", before="all_but_pump", after="urgent"),
         "only urgent patterns of market abuse raise an alert at once, and pumps are among them",
     ),
+    "forward_calls": EditionDefault(
+        _since("0.6"),
+        "a node forwards the calls that it cannot answer to the primary or a service",
+    ),
+    "fast_heartbeats": EditionDefault(
+        _since("0.6"), "an idle gRPC stream sends a heartbeat every second instead of every five"
+    ),
     "up_checks_services": EditionDefault(
         _since("0.5"), "`exchange up` exits with 5 if the market is up and a service cannot start"
     ),

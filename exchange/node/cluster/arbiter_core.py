@@ -36,6 +36,7 @@ class ArbiterCore:
     ) -> None:
         self.alarm_names = alarm_names
         self.host_facts: Callable[[], HostFacts] = HostFacts
+        self.primary_endpoint: Callable[[], str] = str
         self._identity = (cluster_id, node_name)
         self._rows = rows
         self._fail = fail
@@ -95,30 +96,31 @@ class ArbiterCore:
 
     def refuse_reads(self) -> None:
         """There is nothing to read."""
-        _refuse()
+        self._refuse()
 
     async def query(self, read: Callable[[Engine], T]) -> T:
         """Refused."""
-        _refuse()
+        self._refuse()
 
     async def digest(self) -> DigestResult:
         """Refused."""
-        _refuse()
+        self._refuse()
 
     async def state(self) -> Captured:
         """Refused."""
-        _refuse()
+        self._refuse()
 
     async def events_range(self, start_seq: int, end_seq: int) -> EventRange:
         """Refused."""
-        _refuse()
+        self._refuse()
 
     async def create_snapshot(self) -> SnapshotResult:
         """Refused."""
-        _refuse()
+        self._refuse()
 
-
-def _refuse() -> NoReturn:
-    raise NotServing(
-        "NODE_HAS_NO_MARKET", "this node is an arbiter: it keeps no order log; ask another node"
-    )
+    def _refuse(self) -> NoReturn:
+        endpoint = self.primary_endpoint()
+        other = f"the primary at {endpoint}" if endpoint else "another node"
+        raise NotServing(
+            "NODE_HAS_NO_MARKET", f"this node is an arbiter: it keeps no order log; ask {other}"
+        )

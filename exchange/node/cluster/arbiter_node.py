@@ -20,6 +20,7 @@ from exchange.files.hosts import this_host
 from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.node.cluster.arbiter_core import ArbiterCore
 from exchange.node.cluster.clock_watch import ClockWatch
+from exchange.node.cluster.forwarding_peers import ForwardingPeers
 from exchange.node.cluster.link_certificates import LinkCertificates
 from exchange.node.cluster.links import cluster_of, link_settings, raft_register
 from exchange.node.cluster.members import NodeList
@@ -95,7 +96,15 @@ class ArbiterNode:
                 self.config, self._endpoint, self._path, self._on_register_halt
             )
             self._register = register
-            self.members = NodeList(self.config, self._endpoint, register.read, self._alarms.set)
+            peers = ForwardingPeers(
+                self._cluster,
+                self.config.node_name,
+                self._endpoint,
+                lambda: (register.read().primary, register.read().epoch),
+            )
+            self.members = NodeList(
+                self.config, self._endpoint, register.read, self._alarms.set, peers.follow
+            )
             core = ArbiterCore(
                 self.config.cluster_id,
                 self.config.node_name,
@@ -104,13 +113,15 @@ class ArbiterNode:
                 lambda: self._alarms.names,
             )
             core.host_facts = lambda: HostFacts(this_host(), bool(self.config.metrics_listen))
+            core.primary_endpoint = lambda: peers.leader().endpoint
             credentials = NodeCredentials(self.config)
             self._server = NodeApiServer(
-                core, self.config, only_status=True, credentials=credentials
+                core, self.config, only_status=True, credentials=credentials, peers=peers
             )
             clocks = ClockWatch(
                 self.config, self._endpoint, clock_of(self.config), self._alarms.set
             )
+            peers.start()
             self._endpoint.start()
             self._clocks = asyncio.create_task(clocks.run(), name="clocks")
             register.start()

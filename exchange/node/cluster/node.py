@@ -31,6 +31,7 @@ from exchange.model.wire.codec import decode_entry_head
 from exchange.native.loop import WireFactory, new_loop
 from exchange.node.cluster.clock_guard import ClockGuard
 from exchange.node.cluster.clock_watch import ClockWatch
+from exchange.node.cluster.forwarding_peers import ForwardingPeers
 from exchange.node.cluster.link_certificates import LinkCertificates
 from exchange.node.cluster.links import link_settings, plan_of, raft_register
 from exchange.node.cluster.members import NodeList
@@ -185,6 +186,12 @@ class ClusterNode:
                 self._show_alarm,
                 self._members_changed,
             )
+            self._peers = ForwardingPeers(
+                self._cluster,
+                self.config.node_name,
+                self._endpoint,
+                lambda: (replicator.view.primary, replicator.view.epoch),
+            )
             self._host = MarketHost(
                 self.config,
                 data,
@@ -197,11 +204,13 @@ class ClusterNode:
                     on_fault=self._on_fault,
                     announce_rules=replicator.announce_rules,
                     peer_rules=replicator.peer_rules,
+                    peers=self._peers,
                 ),
             )
             await self._host.open(until_leading=False)
             clocks = self._clock_watch(self._host, replicator)
             self._start_repair(data, replicator, self._host)
+            self._peers.start()
             self._endpoint.start()
             replicator.start()
             if isinstance(register, RaftRegister):  # the others have nothing of their own to run
@@ -274,6 +283,7 @@ class ClusterNode:
         self.replicator.set_plan(plan_of(cluster))
         self._endpoint_links.add(self._log_peers())
         self._repair_links.add(self._log_peers())
+        self._peers.follow(cluster)
 
     def _log_peers(self) -> list[str]:
         peers = self._cluster.peers_of(self.config.node_name)

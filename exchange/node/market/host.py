@@ -58,6 +58,7 @@ from exchange.node.market.valuation_watch import watch_valuations
 from exchange.node.process.clock_health import ClockHealth
 from exchange.node.repair.scrub import Scrubber
 from exchange.node_api.cluster_ports import ClusterControl
+from exchange.node_api.forwarding.ports import Peers
 from exchange.node_api.ouch.connection import commands_per_turn
 from exchange.node_api.server import NodeApiServer
 from exchange.node_api.servicers.runtime.runtime_servicer import consumer_positions
@@ -105,6 +106,7 @@ class NodeEnvironment(NamedTuple):
         snapshot_stored: called after a snapshot is durable; any thread.
         on_fault: the node must stop; any thread.
         announce_rules, peer_rules: as `ActiveRules` takes them.
+        peers: for forwarding calls to the primary; None for a node that runs alone.
     """
 
     cluster: ClusterControl | None
@@ -114,6 +116,7 @@ class NodeEnvironment(NamedTuple):
     on_fault: Callable[[BaseException], None]
     announce_rules: Callable[[int], None] = lambda _: None
     peer_rules: Callable[[], Mapping[str, int]] = dict
+    peers: Peers | None = None
 
 
 class MarketHost:
@@ -270,6 +273,7 @@ class MarketHost:
             cluster=self._around.cluster,
             credentials=self._credentials,
             replay=ArchiveReplays(self._data.path, self.config.retention, self.config.engine).pages,
+            peers=self._around.peers,
         )
         await self._show()
         self._server.look_at_files(self.alarms.set)

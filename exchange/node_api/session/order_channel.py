@@ -34,7 +34,7 @@ from exchange.node_api.session.tail_lane import TailLane
 from exchange.rpc.access.access_log import ORIGIN
 from exchange.rpc.access.permissions import Permission, allows
 from exchange.rpc.call import Call, NestedCalls
-from exchange.rpc.market_data.live_reader import HEARTBEAT_S
+from exchange.rpc.heartbeats import HEARTBEAT_S
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.field_checks import check_count, check_size, malformed
 from exchange.rpc.translate.order_codec import OrderCodec
@@ -166,6 +166,8 @@ class OrderChannel:
 
     def _offered(self) -> AbstractContextManager[pb.LinkOffer | None]:
         origin = ORIGIN.get()
+        if self._call.is_forwarded:  # its client would dial the link at the other node
+            return nullcontext()
         if self._offer and origin and allows(self._call.principal, Permission.SERVICE):
             return self._offer(origin.address, self._attach)
         return nullcontext()

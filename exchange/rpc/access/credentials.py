@@ -18,6 +18,7 @@ import grpc
 from exchange.config.node_config import NodeConfig
 from exchange.rpc.access.access_log import AccessLog
 from exchange.rpc.access.auth import Authenticator, TokenAuthenticator, build_authenticator
+from exchange.rpc.access.call_source import CallSources
 from exchange.rpc.access.key_auth import KeyAuthenticator
 from exchange.rpc.access.sealed_secrets import SecretBox
 from exchange.rpc.access.tls.listener_tls import ListenerTls
@@ -54,6 +55,7 @@ class NodeCredentials:
         self.authenticator: Authenticator = self.keys
         self.secret_box = SecretBox(config)
         self.access_log = AccessLog()
+        self.sources = CallSources(needs_certificate=bool(tls.client_ca_file))
         if isinstance(configured, TokenAuthenticator):
             tokens = TokenWatch(Path(auth.token_file), configured, self._changed)
             self._alarms["api-tokens"] = lambda _now_s: tokens.alarm()
@@ -71,6 +73,11 @@ class NodeCredentials:
     def why_refused(self, certificate: bytes) -> str:
         """Why a PEM or DER client certificate is refused; "" if it is not."""
         return self.revocation_lists.why_refused(certificate) if self.revocation_lists else ""
+
+    @property
+    def certificate(self) -> bytes:
+        """The PEM that the gRPC port shows; empty if TLS is off."""
+        return self._served.certificate if self._served else b""
 
     def of_port(self) -> grpc.ServerCredentials | None:
         """The credentials for a gRPC port; None if TLS is off."""

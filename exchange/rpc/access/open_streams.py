@@ -1,4 +1,4 @@
-"""Reauthenticate open streams when credentials change.
+"""End open streams whose credentials were revoked, or whose node has lost the primary.
 
 A revoked stream ends like a disconnect, so cancel-on-disconnect applies. The client then gets the
 reason.
@@ -15,8 +15,9 @@ from typing import Any
 from grpc import aio
 
 from exchange.cancellation import cancel_until_done
-from exchange.errors import ClientFault
-from exchange.rpc.access.auth import PEER_KEY, Authenticator, Metadata, peer_address
+from exchange.errors import ClientFault, ExchangeError
+from exchange.rpc.access.auth import Authenticator
+from exchange.rpc.access.call_source import CallSource, CallSources
 from exchange.rpc.access.principal import Principal
 from exchange.rpc.translate.status import ErrorStatus, answer
 
@@ -28,20 +29,25 @@ SELF_END_S = 2.0
 Context = aio.ServicerContext[Any, Any]
 
 
-def metadata_of(context: Context) -> Metadata:
-    """The metadata of a call, with the caller's address."""
-    metadata = dict(context.invocation_metadata() or ())
-    metadata[PEER_KEY] = peer_address(context.peer())
-    return metadata
-
-
 class _OpenStream:
     """An open gRPC stream, with its authenticated caller and the task that serves it."""
 
-    __slots__ = ("context", "ends_itself", "is_operator_call", "principal", "task")
+    __slots__ = (
+        "context",
+        "ends_itself",
+        "is_operator_call",
+        "may_move",
+        "principal",
+        "source",
+        "task",
+    )
 
-    def __init__(self, context: Context, principal: Principal, *, is_operator_call: bool) -> None:
+    def __init__(
+        self, context: Context, source: CallSource, principal: Principal, *, is_operator_call: bool
+    ) -> None:
         self.context = context
+        self.source = source
+        self.may_move = False
         self.principal = principal
         self.is_operator_call = is_operator_call
         self.ends_itself = False
@@ -74,9 +80,16 @@ class OpenStreams:
         *,
         is_operator_call: bool,
         ends_itself: bool = False,
+        source: CallSource | None = None,
+        may_move: bool = False,
     ) -> Iterator[None]:
-        """Track a stream for the duration of the block. Call it in the task that serves it."""
-        stream = _OpenStream(context, principal, is_operator_call=is_operator_call)
+        """Track a stream for the duration of the block. Call it in the task that serves it.
+
+        `may_move`: its client would take the stream from any node.
+        """
+        source = source or CallSources().of(context)
+        stream = _OpenStream(context, source, principal, is_operator_call=is_operator_call)
+        stream.may_move = may_move
         stream.ends_itself = ends_itself
         self._streams.add(stream)
         try:
@@ -90,6 +103,13 @@ class OpenStreams:
         if streams:
             self._spawn(self._reauthenticate(streams))
 
+    def end_movable(self, error: ExchangeError) -> None:
+        """End the streams that their clients can open on another node."""
+        for stream in self._streams:
+            if stream.may_move:
+                stream.may_move = False
+                self._spawn(self._end(stream, error))
+
     async def _reauthenticate(self, streams: list[_OpenStream]) -> None:
         """Check one stream per event loop turn, because thousands of them must not delay orders."""
         for stream in streams:
@@ -100,11 +120,10 @@ class OpenStreams:
             await asyncio.sleep(0)
 
     def _refusal(self, stream: _OpenStream) -> ClientFault | None:
-        context = stream.context
         try:
             principal = self._authenticator.principal(
-                metadata_of(context),
-                context.auth_context() or {},
+                stream.source.metadata,
+                stream.source.auth_context,
                 is_operator_call=stream.is_operator_call,
             )
         except ClientFault as refusal:
@@ -115,7 +134,7 @@ class OpenStreams:
             "INVALID_TOKEN", "the bearer token is another's now; open the stream again"
         )
 
-    async def _end(self, stream: _OpenStream, refusal: ClientFault) -> None:
+    async def _end(self, stream: _OpenStream, refusal: ExchangeError) -> None:
         if stream.task is not None:
             if stream.ends_itself:
                 has_ended, _ = await asyncio.wait((stream.task,), timeout=SELF_END_S)

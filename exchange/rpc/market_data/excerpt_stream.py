@@ -17,6 +17,7 @@ from exchange.feeds.members.executions import ExecutionSubscription
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.batches.excerpt import Excerpt, together
 from exchange.rpc.call import Call
+from exchange.rpc.heartbeats import heartbeat_period_s
 from exchange.rpc.market_data.live_reader import Idle, next_or_idle
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.header import response_header
@@ -64,7 +65,7 @@ class ExcerptStream:
                         for message in messages:
                             yield message
                     said_at = time.monotonic()
-                elif time.monotonic() - said_at > self.heartbeat_s:
+                elif time.monotonic() - said_at > heartbeat_period_s(self.heartbeat_s):
                     yield self._up_to(subscription.published_seq, heartbeat=True)
                     said_at = time.monotonic()
             if told < subscribed_at:

@@ -9,8 +9,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple, TypeVar
 
-HEARTBEAT_S = 5.0
-"""Idle time after which a stream tells that it lives."""
+from exchange.rpc.heartbeats import heartbeat_period_s
 
 T = TypeVar("T")
 
@@ -29,10 +28,10 @@ async def next_or_idle(
     Args:
         read: waits for the next items; gives what is there without suspending.
         last_seq: newest sequence number that was put into the queue, or is of no concern to it.
-        period_s: seconds.
+        period_s: seconds, unless the current stream has fast heartbeats.
     """
     try:
-        async with asyncio.timeout(period_s):
+        async with asyncio.timeout(heartbeat_period_s(period_s)):
             return await read()
     except TimeoutError:
         seq = last_seq()

@@ -12,7 +12,7 @@ from exchange.api.v1 import consolidated_service_pb2 as pb
 from exchange.errors import ClientFault, invalid
 from exchange.model.notation.decimals import INT64_MAX
 from exchange.rpc.call import Call
-from exchange.rpc.market_data.live_reader import HEARTBEAT_S
+from exchange.rpc.heartbeats import heartbeat_period_s
 from exchange.rpc.translate import page_token
 from exchange.services.consolidator.config import our_symbol
 from exchange.services.consolidator.feed import VenueFeed
@@ -88,11 +88,11 @@ class ConsolidatedServicer:
             seen = tape.seq
             if not message.heartbeat or time.monotonic() >= heartbeat_at:
                 yield message.SerializeToString()
-                heartbeat_at = time.monotonic() + HEARTBEAT_S
+                heartbeat_at = time.monotonic() + heartbeat_period_s()
             await asyncio.sleep(CONFLATION_S)
             if seen == tape.seq:
                 with suppress(TimeoutError):
-                    async with asyncio.timeout(1):
+                    async with asyncio.timeout(min(1, heartbeat_at - time.monotonic())):
                         await tape.moved.wait()
         raise call.end_of_stream()
 

@@ -14,7 +14,7 @@ from typing import Any
 
 from exchange.feeds.readers.cadence import PublishThrottle
 from exchange.feeds.readers.subscription import EVERY
-from exchange.rpc.market_data.live_reader import HEARTBEAT_S
+from exchange.rpc.heartbeats import heartbeat_period_s
 
 NOTHING_SEEN = -1
 ANSWERS_KEPT = 256
@@ -104,7 +104,7 @@ class Broadcast:
                 self._cadence.charge(len(messages))
                 for message in messages:
                     yield message
-                    heartbeat_at = loop.time() + HEARTBEAT_S
+                    heartbeat_at = loop.time() + heartbeat_period_s()
                 if has_more:
                     continue
                 if is_closed:

@@ -12,7 +12,7 @@ from exchange.feeds.readers.subscription import HistoryDiverged, HistoryGone
 from exchange.feeds.refdata.directory import Directory
 from exchange.model.store.histories import Fork, fork_of
 from exchange.rpc.call import Call
-from exchange.rpc.market_data.live_reader import HEARTBEAT_S
+from exchange.rpc.heartbeats import HEARTBEAT_S
 from exchange.rpc.market_data.market_data_servicer import MarketDataServicer
 from exchange.rpc.market_data.reference_data_servicer import ReferenceDataServicer
 from exchange.rpc.ports import Core

@@ -441,6 +441,8 @@ class Context(Clients, Generic[C]):
             port = await self._ports.start_server(server.start)
         self.spawn(server.keep_checking())
         self.spawn(server.carry_out_approved())
+        self._link.forwarding_offers[self.name] = server.forwarding_offer
+        self.cleanup.callback(self._link.forwarding_offers.pop, self.name, None)
         self.publish("grpc", listeners.advertised(host, port, self.settings))
 
     async def close(self) -> None:

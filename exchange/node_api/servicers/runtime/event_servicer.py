@@ -17,6 +17,7 @@ from exchange.node_api.gateway_link.listener import LinkListener
 from exchange.node_api.servicers.runtime.event_link_call import serve_event_link
 from exchange.rpc.access.access_log import AccessLog, numbers_in
 from exchange.rpc.call import Call
+from exchange.rpc.heartbeats import heartbeat_period_s
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.header import response_header
 
@@ -99,7 +100,7 @@ class EventServicer:
                 elif seq > sent_seq:
                     batches, messages = [], [self._message(seq, ts_ns)]
                 else:
-                    if not await reader.wait(self._heartbeat_s):
+                    if not await reader.wait(heartbeat_period_s(self._heartbeat_s)):
                         yield self._message(seq, ts_ns, heartbeat=True)
                     continue
                 for message in messages:
@@ -168,7 +169,7 @@ class EventServicer:
                 page.last_number = log.count
                 yield page
                 log.delivered = max(log.delivered, after)
-                due = time.monotonic() + self._heartbeat_s
+                due = time.monotonic() + heartbeat_period_s(self._heartbeat_s)
             if count < ACCESS_PAGE:
                 await asyncio.sleep(ACCESS_PERIOD_S)
                 self._is_stop_read |= run.stopping  # a reader that stops too has left by now

@@ -11,7 +11,7 @@ import hmac
 import time
 from bisect import insort
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from itertools import groupby
 from operator import itemgetter
 
@@ -22,6 +22,7 @@ from exchange.errors import invalid
 from exchange.feeds.readers.lag import lag_events
 from exchange.feeds.refdata.records import Records
 from exchange.model.store.namespaces import CONSUMERS, LEASES
+from exchange.node_api.forwarding.ports import ServiceCopy
 from exchange.rpc.access.access_gaps import gap_event
 from exchange.rpc.access.auth import TokenAuthenticator
 from exchange.rpc.access.credentials import NodeCredentials
@@ -70,6 +71,7 @@ class RuntimeServicer:
         self._core = core
         self._credentials = credentials
         self._instances: dict[str, tuple[float, list[pb.ServiceStatus]]] = {}
+        self._offers: dict[str, Mapping[str, pb.ForwardingOffer]] = {}
         self._first_heard_at: dict[str, float] = {}
         self._recorded_until = self._heard_at = self._hearing_since = self._started_at
         self._renewed: dict[str, tuple[int, float]] = {}
@@ -79,9 +81,11 @@ class RuntimeServicer:
         """Register a process's services, and send it the tokens and revocations that changed."""
         core, authenticator = self._core, self._credentials.keys.inner
         self._instances.pop(request.instance, None)
+        self._offers.pop(request.instance, None)
         self._watch_silence()
         if len(self._instances) >= INSTANCES_MAX:
-            del self._instances[next(iter(self._instances))]  # silent for longest
+            silent_longest = next(iter(self._instances))
+            del self._instances[silent_longest], self._offers[silent_longest]
         for service in request.services:
             service.instance = request.instance
             if service.HasField("seq"):
@@ -91,6 +95,7 @@ class RuntimeServicer:
             self.gateway_heartbeats += 1
         if request.services:
             self._instances[request.instance] = time.monotonic(), list(request.services)
+            self._offers[request.instance] = request.forwarding_offers
             self._note_first_heartbeat(request.instance)
         response = pb.HeartbeatResponse(
             header=response_header(core),
@@ -165,6 +170,17 @@ class RuntimeServicer:
             if now - heard_at < LOST_S
             for row in services
         )
+
+    def copies(self, name: str) -> list[ServiceCopy]:
+        """The running copies of a service that have a gRPC port, the last one heard from first."""
+        since = time.monotonic() - LOST_S
+        return [
+            ServiceCopy(row.endpoints["grpc"], row.host, self._offers[instance].get(name))
+            for instance, (heard_at, services) in reversed(self._instances.items())
+            if heard_at > since
+            for row in services
+            if row.name == name and row.state == "running" and "grpc" in row.endpoints
+        ]
 
     def _watch_silence(self) -> None:
         """Record lost processes. If this node was out of reach, they first get time to report."""

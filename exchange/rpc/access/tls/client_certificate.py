@@ -80,6 +80,14 @@ class ClientCertificate(CertificateFiles[Pems]):
         )
 
 
+def is_accepted_by(authority: str, certificate: str, key: str) -> bool:
+    """Whether a server that trusts this authority accepts a client certificate now."""
+    try:
+        return bool(_expiry_s(certificate, key, authority))
+    except OSError as error:
+        raise OperatorFault(f"cannot use {certificate}, {key}, {authority}: {error}") from error
+
+
 def _expiry_s(certificate: str, key: str, authority: str) -> float:
     """When a client certificate expires; 0.0 if a server with this authority refuses it now."""
     server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

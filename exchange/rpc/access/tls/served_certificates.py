@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import deque
 from pathlib import Path
+from typing import NamedTuple
 
 import grpc
 
@@ -14,6 +15,13 @@ from exchange.config.node_config import TlsConfig
 from exchange.errors import OperatorFault
 from exchange.rpc.access.tls.certificate_expiry import CertificateExpiry, certificate_expiry_of
 from exchange.rpc.access.tls.certificate_files import CertificateFiles
+
+
+class _Served(NamedTuple):
+    """The TLS configuration of a gRPC server, and the certificate in it."""
+
+    configuration: grpc.ServerCertificateConfiguration
+    certificate: bytes
 
 
 class ServedCertificates:
@@ -28,13 +36,18 @@ class ServedCertificates:
         self._renewal: deque[grpc.ServerCertificateConfiguration] = deque(maxlen=1)
         paths = tls.certificate_file, tls.key_file, tls.client_ca_file
         self._files = CertificateFiles("tls.certificate_file", paths, self._read)
-        self._files.on_renewal = self._renewal.append
+        self._files.on_renewal = lambda served: self._renewal.append(served.configuration)
+
+    @property
+    def certificate(self) -> bytes:
+        """The PEM that new connections are shown."""
+        return self._files.value.certificate
 
     def of_port(self) -> grpc.ServerCredentials:
         """The credentials for a gRPC port, which follow later renewals."""
         self._renewal.clear()
         return grpc.dynamic_ssl_server_credentials(
-            self._files.value,
+            self._files.value.configuration,
             self._take_renewal,  # type: ignore[arg-type] # the stubs do not know of None
             require_client_authentication=bool(self._tls.client_ca_file),
         )
@@ -50,7 +63,7 @@ class ServedCertificates:
         except IndexError:
             return None
 
-    def _read(self) -> tuple[grpc.ServerCertificateConfiguration, CertificateExpiry]:
+    def _read(self) -> tuple[_Served, CertificateExpiry]:
         tls = self._tls
         key = read_pem("tls.key_file", tls.key_file)
         certificate = read_pem("tls.certificate_file", tls.certificate_file)
@@ -58,7 +71,8 @@ class ServedCertificates:
         if tls.client_ca_file:
             authority = read_pem("tls.client_ca_file", tls.client_ca_file)
         ends = certificate_expiry_of(tls)
-        return grpc.ssl_server_certificate_configuration([(key, certificate)], authority), ends
+        configuration = grpc.ssl_server_certificate_configuration([(key, certificate)], authority)
+        return _Served(configuration, certificate), ends
 
 
 def read_pem(key: str, path: str) -> bytes:

@@ -14,12 +14,14 @@ from grpc_health.v1 import health, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection_pb2_grpc
 from prometheus_client import CollectorRegistry
 
+from exchange.api.v1.runtime_service_pb2 import ForwardingOffer
 from exchange.client import ClientError, OutcomeUnknownError, OverloadedError, UnavailableError
 from exchange.config.node_config import NodeConfig
 from exchange.errors import ClientFault, NotServing, OperatorFault, Overloaded
 from exchange.rpc.access.access_log import AccessLog
 from exchange.rpc.access.auth import bearer_token
 from exchange.rpc.access.call_limits.callers import CallLimiter
+from exchange.rpc.access.call_source import CallSources
 from exchange.rpc.access.principal import NOBODY
 from exchange.rpc.access.tls.served_certificates import ServedCertificates
 from exchange.rpc.account_scope import AccountScope
@@ -27,7 +29,7 @@ from exchange.rpc.call import Call, Handler, Policy
 from exchange.rpc.dispatch import Dispatcher
 from exchange.rpc.metrics import CallMetrics
 from exchange.rpc.reflection_service import ReflectionService
-from exchange.rpc.server_options import LAST_WORDS_S, server_options
+from exchange.rpc.server_options import LAST_WORDS_S, connection_calls, server_options
 from exchange.rpc.shutdown import Shutdown
 from exchange.rpc.steady_server import build_server
 from exchange.services.runtime.access.approvals import ServiceApprovals
@@ -75,6 +77,8 @@ class GrpcHost(grpc.aio.ServerInterceptor):
         self._certificates = ServedCertificates(tls) if tls.certificate_file else None
         self._shutdown, self._health = Shutdown(), DatabaseHealth(callers, ctx.stores)
         self._server = build_server(server_options(defaults), [self])
+        self._sources = CallSources(needs_certificate=bool(tls.client_ca_file))
+        self._connection_calls = connection_calls(defaults)
         self._dispatcher = Dispatcher(
             verifier.authenticator,
             CallMetrics(ctx.metrics),
@@ -84,6 +88,8 @@ class GrpcHost(grpc.aio.ServerInterceptor):
             fail=ctx.fail,
             deadline_s_max=limits.deadline_s_max,
             message_bytes_max=limits.message_bytes,
+            sources=self._sources,
+            edition=lambda: verifier.reference.directory.edition,
         )
         self._approvals = ServiceApprovals(ctx.home, lambda: ctx.auth.is_open)
         for descriptor, servicer in apis:
@@ -125,6 +131,14 @@ class GrpcHost(grpc.aio.ServerInterceptor):
             raise OperatorFault(f"cannot listen on {address}; change grpc_listen") from error
         await self._server.start()
         return port
+
+    def forwarding_offer(self) -> ForwardingOffer:
+        """What a node needs to forward calls to this port."""
+        return ForwardingOffer(
+            token=self._sources.token(),
+            certificate=self._certificates.certificate if self._certificates else b"",
+            connection_calls=self._connection_calls,
+        )
 
     async def keep_checking(self) -> None:
         """End the streams of revoked callers and reload certificates, until cancelled."""

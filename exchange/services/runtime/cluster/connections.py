@@ -163,6 +163,7 @@ class ClusterConnection:
         client: follows the primary.
         shard_directory: shared by its clients, so that a new one can route while home is down.
         covering: the services that use this cluster, but report their health to the home shard.
+        forwarding_offers: give the current offer of each service's gRPC port.
         latest: the last answer of the primary, or of another node while there is none.
         ouch_endpoint: of the last primary that answered; no other node accepts logins.
         link_problems: `GatewayLinkDialer.problems` of all its clients.
@@ -177,6 +178,7 @@ class ClusterConnection:
         self.on_tokens: Callable[[pb.HeartbeatResponse], None] = lambda _: None
         self.statuses: Callable[[], list[pb.ServiceStatus]] = list
         self.covering: list[str] = []
+        self.forwarding_offers: dict[str, Callable[[], pb.ForwardingOffer]] = {}
         self.link_problems: dict[tuple[str, ...], str] = {}
         self.access_due = asyncio.Event()
         access = settings.cluster
@@ -351,6 +353,7 @@ class ClusterConnection:
             services=self.statuses(),
             tokens_version=known.tokens_version,
             covering=self.covering,
+            forwarding_offers={name: offer() for name, offer in self.forwarding_offers.items()},
         )
         answer = await node.heartbeat(request)
         if answer is not None and answer.role == PRIMARY:

@@ -28,7 +28,7 @@ from exchange.model.batches.event_scan import kinds_of
 from exchange.model.batches.excerpt import By, Print, excerpts
 from exchange.model.enums import InstrumentStatus, Side
 from exchange.model.event import Event, InstrumentChanged, LevelChanged, PhaseChanged
-from exchange.rpc.market_data.live_reader import HEARTBEAT_S
+from exchange.rpc.heartbeats import HEARTBEAT_S
 from exchange.rpc.translate.api_enum import api_enum
 from exchange.rpc.translate.former_terms import with_former_terms
 from exchange.rpc.translate.trades import trade_message

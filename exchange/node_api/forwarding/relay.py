@@ -1,0 +1,130 @@
+"""Copy one gRPC call's messages and status between its client and the server that answers it.
+
+A stream's next message is read only after the last one was written. So a slow client slows the
+server's stream, and that server deals with it as with a slow client of its own.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import suppress
+from typing import Any
+
+from google.protobuf.descriptor import MethodDescriptor
+from grpc import StatusCode, aio
+from grpc._cython.cygrpc import InternalError  # type: ignore[import-not-found]
+
+from exchange.cancellation import cancel_until_done
+from exchange.node_api.forwarding.connections import Connection
+from exchange.rpc.access.call_source import FORWARDED_KEY, NOT_FROM_A_NODE, CallSource
+from exchange.rpc.dispatch import Context
+from exchange.rpc.translate.status import DETAILS_KEY
+
+NOT_COPIED = ("grpc-", ":", "user-agent", FORWARDED_KEY)
+"""The beginnings of metadata keys that belong to one connection."""
+
+LOST = frozenset({StatusCode.UNAVAILABLE, StatusCode.CANCELLED, StatusCode.INTERNAL})
+"""How gRPC itself reports a broken connection."""
+
+Pairs = Sequence[tuple[str, str | bytes]]
+
+
+class Interrupted(Exception):
+    """A forwarded call ended without the server's answer, and may have taken effect."""
+
+
+class Refused(Exception):
+    """The server ended a forwarded call with an error, which its client is to get unchanged."""
+
+    def __init__(self, error: aio.AioRpcError) -> None:
+        super().__init__(error.details())
+        self.code = error.code()
+        self.message = error.details() or ""
+        self.trailers: Pairs = tuple(error.trailing_metadata() or ())
+
+
+def metadata_for(source: CallSource, token: str) -> Pairs:
+    """The client's own metadata, and what the node states about that client."""
+    own = [pair for pair in source.metadata.items() if not pair[0].startswith(NOT_COPIED)]
+    return own + source.statement(token)
+
+
+async def relay(
+    connection: Connection,
+    method: MethodDescriptor,
+    request: bytes | AsyncIterator[bytes],
+    metadata: Pairs,
+    context: Context,
+    *,
+    on_answer: Callable[[], None],
+) -> bytes | None:
+    """Forward a call. Returns the response of a unary one, and writes those of a stream.
+
+    `on_answer` is called at the first response. Raises Refused, Interrupted or TimeoutError.
+    """
+    call = _start(connection.channel, method, request, metadata, context.time_remaining())
+    connection.calls[call] = method.server_streaming
+    sender = None
+    try:
+        if not method.server_streaming:
+            response: bytes = await call
+            on_answer()
+            return response
+        if not isinstance(request, bytes):
+            sender = asyncio.create_task(_send_all(request, call), name="forward-requests")
+        message = await call.read()
+        on_answer()
+        while message is not aio.EOF:
+            await context.write(message)
+            message = await call.read()
+    except aio.AioRpcError as error:
+        raise _ending(error) from error
+    except asyncio.CancelledError:
+        if (task := asyncio.current_task()) and task.cancelling():
+            raise
+        raise Interrupted from None  # only the forwarded call was cancelled
+    finally:
+        del connection.calls[call]
+        call.cancel()
+        if sender is not None:
+            cancel_until_done(sender)
+    return None
+
+
+def _start(
+    channel: Any,
+    method: MethodDescriptor,
+    request: bytes | AsyncIterator[bytes],
+    metadata: Pairs,
+    timeout_s: float | None,
+) -> Any:
+    path = f"/{method.containing_service.full_name}/{method.name}"
+    if method.client_streaming:
+        return channel.stream_stream(path)(timeout=timeout_s, metadata=metadata)
+    kind = channel.unary_stream if method.server_streaming else channel.unary_unary
+    return kind(path)(request, timeout=timeout_s, metadata=metadata)
+
+
+async def _send_all(requests: AsyncIterator[bytes], call: Any) -> None:
+    """Send a client's messages, and then its half-close. The reader reports why a call ends.
+
+    If the call ends during `call.write`, gRPC replaces the server's status with INTERNAL. The
+    method below that one does not.
+    """
+    with suppress(aio.BaseError, InternalError):
+        await call.wait_for_connection()
+        async for message in requests:
+            await call._cython_call.send_serialized_message(message)  # noqa: SLF001
+        await call.done_writing()
+
+
+def _ending(error: aio.AioRpcError) -> Exception:
+    is_of_server = any(key == DETAILS_KEY for key, _ in error.trailing_metadata() or ())
+    if error.details() == NOT_FROM_A_NODE:  # it has restarted, and its new offer is on the way
+        return Interrupted()
+    if not is_of_server and error.code() is StatusCode.DEADLINE_EXCEEDED:
+        return TimeoutError()
+    if not is_of_server and error.code() in LOST:
+        return Interrupted()
+    return Refused(error)
