@@ -31,6 +31,7 @@ from tests.bench.feed_bench import bench_feed
 from tests.bench.figures import Report
 from tests.bench.fix_bench import bench_fix
 from tests.bench.flow_bench import bench_flow
+from tests.bench.forwarding_bench import bench_forwarding
 from tests.bench.import_bench import bench_import
 from tests.bench.instruction_count import bench_instructions
 from tests.bench.latency_bench import bench_latency
@@ -64,6 +65,7 @@ SECTIONS: dict[str, Bench] = {
     "pipeline": lambda report, where, quick: bench_pipeline(report, where, quick=quick),
     "venue": lambda report, where, quick: bench_venue(report, where, quick=quick),
     "replicated": lambda report, where, quick: bench_replicated(report, where, quick=quick),
+    "forwarding": lambda report, where, quick: bench_forwarding(report, where, quick=quick),
     "ouch": lambda report, where, quick: bench_ouch(report, where, quick=quick),
     "shards": lambda report, where, quick: bench_shards(report, where, quick=quick),
     "move": lambda report, where, quick: bench_move(report, where, quick=quick),

@@ -34,7 +34,6 @@ from tests.waiting import TIMEOUT_S, eventually
 
 ALICE = member("alice")
 DIRECT = "lockstep-direct", "1"
-PAGE = "trading/api.md"
 
 
 @asynccontextmanager
@@ -109,7 +108,7 @@ async def access_event(client, is_wanted):
                 return event
 
 
-@pytest.mark.promise(PAGE, "A forwarded call is refused exactly as a direct one")
+@pytest.mark.promise("trading/api.md", "A forwarded call is refused exactly as a direct one")
 async def test_a_forwarded_call_has_the_identity_and_the_refusals_of_a_direct_one(tmp_path):
     limits = {"message_bytes": 4096, "connection_calls": 8, "stranger_rate": 2}
     async with venue(tmp_path, auth="token", limits=limits) as it:
@@ -259,7 +258,7 @@ async def test_sessions_streams_and_editions(tmp_path):
         assert (await it.client(it.primary, ALICE).bid("after")).header.node == it.standby
 
 
-@pytest.mark.promise(PAGE, "A forwarded stream ends when its primary is deposed")
+@pytest.mark.promise("trading/api.md", "A forwarded stream ends when its primary is deposed")
 async def test_forwarded_calls_leave_a_primary_that_is_frozen_or_cut_off(tmp_path):
     async with venue(tmp_path, relayed=True) as it:
         nodes = it.nodes
