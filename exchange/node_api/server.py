@@ -164,20 +164,32 @@ class NodeApiServer:
         )
         self._streams = dispatcher.streams
         self._credentials.on_change = dispatcher.streams.ask_again
-        status = ClusterServicer(core, authenticator.mode, cluster)
         self._ouch: OuchListener | None = None
         self._links: LinkListener | None = None
+        self._audiences: dict[str, HealthScope] = {}
+        status = ClusterServicer(core, authenticator.mode, cluster)
+        self._add_node_services(dispatcher, core, status, heartbeat_s)
+        self._forwarder.add_hosted_services(self._server)
+        health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
+        if config.reflection:
+            hosted = [service.full_name for service in hosted_services()]
+            names = [*self._audiences, *hosted, health.SERVICE_NAME]
+            reflection = ReflectionService(names, callers)
+            reflection_pb2_grpc.add_ServerReflectionServicer_to_server(reflection, self._server)
+
+    def _add_node_services(
+        self, dispatcher: Dispatcher, core: StatusCore, status: ClusterServicer, heartbeat_s: float
+    ) -> None:
         policies: tuple[Policy, ...] = ()
         servicers: Servicers = {HealthScope.ANYONE: {}}
         if self._market is not None:
             servicers, policies = self._market_servicers(self._market, heartbeat_s)
         servicers[HealthScope.ANYONE]["ClusterService"] = status
         audiences = {name: audience for audience, named in servicers.items() for name in named}
-        self._audiences: dict[str, HealthScope] = {}
         for service in node_services():
             audience = audiences.get(service.name, HealthScope.TRADING)
             self._audiences[service.full_name] = audience
-            is_refused = only_status and audience is HealthScope.TRADING
+            is_refused = self._market is None and audience is HealthScope.TRADING
             dispatcher.add_to(
                 self._server,
                 service,
@@ -188,14 +200,6 @@ class NodeApiServer:
                     self._forwarder.route, is_for_readers=audience is not HealthScope.TRADING
                 ),
             )
-        self._forwarder.add_hosted_services(self._server)
-        health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
-        if config.reflection:
-            hosted = [service.full_name for service in hosted_services()]
-            reflection = ReflectionService(
-                [*self._audiences, *hosted, health.SERVICE_NAME], callers
-            )
-            reflection_pb2_grpc.add_ServerReflectionServicer_to_server(reflection, self._server)
 
     def _is_known(self, metadata: Metadata) -> bool:
         return self._credentials.keys.is_known(metadata) or self._forwarder.is_known(metadata)

@@ -19,6 +19,10 @@ if TYPE_CHECKING:
 class NestedCalls(Protocol):
     """Makes calls inside a stream, with its credentials and the checks of ordinary calls."""
 
+    @property
+    def is_forwarded(self) -> bool:
+        """Whether the stream's client is connected to another node."""
+
     def admit(self, rpc: str, delegation: str, routing: str) -> Call:
         """Authenticate a caller, check its permission for an RPC, and set ORIGIN. May raise."""
 
@@ -41,7 +45,6 @@ class Call(NamedTuple):
     Attributes:
         routing: see `shards.ROUTING_KEY`.
         nested: only for a bidirectional stream.
-        is_forwarded: the client is connected to another node.
     """
 
     principal: Principal
@@ -49,7 +52,6 @@ class Call(NamedTuple):
     knows_price_scales: bool = True
     routing: str = ""
     nested: NestedCalls | None = None
-    is_forwarded: bool = False
 
     def end_of_stream(self) -> NotServing:
         """The error with which a stream ends when the server stops or may not be read any more."""

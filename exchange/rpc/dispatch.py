@@ -89,7 +89,6 @@ class BoundRpc(NamedTuple):
     is_query: bool
     guard: Callable[[], None]
     permission: Permission | None
-    is_of_own_node: bool = False
 
 
 class Dispatcher:
@@ -138,6 +137,7 @@ class Dispatcher:
         self._deadline_s_max = deadline_s_max
         self._message_bytes_max = message_bytes_max
         self._bound: dict[str, tuple[BoundRpc, str, Callable[..., Any]]] = {}
+        self._of_own_node: set[str] = set()
 
     def add_to(
         self,
@@ -167,8 +167,9 @@ class Dispatcher:
                 rules.read,
                 guard,
                 Permission(rules.permission) if rules.permission else None,
-                rules.own_node,
             )
+            if rules.own_node:
+                self._of_own_node.add(rpc.name)
             behaviour = getattr(servicer, method.name)
             for policy in policies:
                 behaviour = policy(method, behaviour)
@@ -263,8 +264,7 @@ class Dispatcher:
                 call, caller = self._admit(rpc, source)
                 HAS_FAST_HEARTBEATS.set(self._has_fast_heartbeats(source.metadata))
                 if isinstance(requests, RequestStream):
-                    nested = _Nested(self, source)
-                    call = call._replace(nested=nested, is_forwarded=source.is_forwarded)
+                    call = call._replace(nested=_Nested(self, source))
                 stream = open_stream(call, caller, requests)
                 with self.streams.enter(
                     context,
@@ -272,7 +272,7 @@ class Dispatcher:
                     is_operator_call=rpc.is_operator_call,
                     ends_itself=rpc.name == ORDER_CHANNEL,
                     source=source,
-                    may_move=not rpc.is_of_own_node and DIRECT_KEY not in source.metadata,
+                    may_move=not (rpc.name in self._of_own_node or DIRECT_KEY in source.metadata),
                 ):
                     async for response in stream:
                         yield response
@@ -368,6 +368,7 @@ class _Nested:
         self._metadata = source.metadata
         self._auth_context = source.auth_context
         self._peer = source.peer
+        self.is_forwarded = source.is_forwarded
 
     def admit(self, rpc: str, delegation: str, routing: str) -> Call:
         if rpc not in self._dispatcher._bound:

@@ -204,8 +204,8 @@ class ClusterNode:
                     on_fault=self._on_fault,
                     announce_rules=replicator.announce_rules,
                     peer_rules=replicator.peer_rules,
-                    peers=self._peers,
                 ),
+                self._peers,
             )
             await self._host.open(until_leading=False)
             clocks = self._clock_watch(self._host, replicator)

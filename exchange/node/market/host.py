@@ -106,7 +106,6 @@ class NodeEnvironment(NamedTuple):
         snapshot_stored: called after a snapshot is durable; any thread.
         on_fault: the node must stop; any thread.
         announce_rules, peer_rules: as `ActiveRules` takes them.
-        peers: for forwarding calls to the primary; None for a node that runs alone.
     """
 
     cluster: ClusterControl | None
@@ -116,7 +115,6 @@ class NodeEnvironment(NamedTuple):
     on_fault: Callable[[BaseException], None]
     announce_rules: Callable[[int], None] = lambda _: None
     peer_rules: Callable[[], Mapping[str, int]] = dict
-    peers: Peers | None = None
 
 
 class MarketHost:
@@ -127,6 +125,7 @@ class MarketHost:
         data: its open data directory.
         replicated: its log.
         around: see there.
+        peers: for forwarding calls to the primary; None for a node that runs alone.
     """
 
     def __init__(
@@ -135,6 +134,7 @@ class MarketHost:
         data: DataDirectory,
         replicated: ReplicatedLog,
         around: NodeEnvironment,
+        peers: Peers | None = None,
     ) -> None:
         self.config = config
         self.recovery: RecoveryReport | None = None
@@ -144,6 +144,7 @@ class MarketHost:
         self._data = data
         self._log = replicated
         self._around = around
+        self._peers = peers
         self._disk = DiskForecast()
         self._started_at_ns = time.time_ns()
         self._suspension = SuspendWatch()
@@ -273,7 +274,7 @@ class MarketHost:
             cluster=self._around.cluster,
             credentials=self._credentials,
             replay=ArchiveReplays(self._data.path, self.config.retention, self.config.engine).pages,
-            peers=self._around.peers,
+            peers=self._peers,
         )
         await self._show()
         self._server.look_at_files(self.alarms.set)

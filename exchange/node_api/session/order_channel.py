@@ -166,7 +166,7 @@ class OrderChannel:
 
     def _offered(self) -> AbstractContextManager[pb.LinkOffer | None]:
         origin = ORIGIN.get()
-        if self._call.is_forwarded:  # its client would dial the link at the other node
+        if self._trunk.calls.is_forwarded:  # its client would dial the link at the other node
             return nullcontext()
         if self._offer and origin and allows(self._call.principal, Permission.SERVICE):
             return self._offer(origin.address, self._attach)
