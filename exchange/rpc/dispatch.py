@@ -58,7 +58,7 @@ from exchange.rpc.translate.field_checks import (
     check_strings,
     malformed,
 )
-from exchange.rpc.translate.status import DETAILS_KEY, ErrorStatus, answer
+from exchange.rpc.translate.status import DETAILS_KEY, REASON_KEY, ErrorStatus, answer
 
 log = logging.getLogger("lockstep.gateway")
 
@@ -471,5 +471,6 @@ async def strangers_call(
 
 async def abort(context: Context, told: ErrorStatus) -> None:
     """End the call with a status; always raises grpc's AbortError, which ends the handler."""
-    trailing = (*(context.trailing_metadata() or ()), (DETAILS_KEY, told.details))
+    earlier = context.trailing_metadata() or ()
+    trailing = (*earlier, (REASON_KEY, told.reason), (DETAILS_KEY, told.details))
     await context.abort(told.code, told.message, trailing)

@@ -4,6 +4,8 @@ Every status carries `google.rpc.ErrorInfo` with a reason of the tables below an
 `lockstep.exchange`; `BadRequest` names the field at fault, `RetryInfo` says when to come back. The
 reasons are part of the API: docs/trading/api.md lists them, a test compares. A refusal by the
 market is no error: it is a report (RULEBOOK R11, `reports.py`).
+
+proto/exchange/api/v1/errors.proto describes the same bytes to clients without Google's files.
 """
 
 from __future__ import annotations
@@ -31,6 +33,7 @@ from exchange.model.units import NS_PER_MS
 
 DOMAIN = "lockstep.exchange"
 DETAILS_KEY = "grpc-status-details-bin"
+REASON_KEY = "lockstep-reason"
 MS_PER_S = 1000
 _FORK_METADATA = ("fork_seq", "fork_ts_ns", "first_seq")
 MESSAGE_BYTES_MAX = 1000
