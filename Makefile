@@ -84,7 +84,7 @@ setup: $(STAMP) ## prepare .venv with exchange, exctl, every extra and the devel
 packages: $(ALL_PACKAGES) ## the part of setup that needs no compiler
 
 run: $(RUN_STAMP) ## install what running needs, start a cluster of four on loopback until Ctrl-C; ARGS=--demo trades
-	@exec $(BIN)/exchange up --data ./var/data $(ARGS)
+	@exec $(BIN)/exchange up --data ./var/data --newest-edition $(ARGS)
 
 wheel: $(ALL_PACKAGES) ## build a manylinux wheel with the native modules, and that of lockstep-testing, into dist/
 	@tools/make-wheel dist $(LOGGED)

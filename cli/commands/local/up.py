@@ -60,6 +60,11 @@ SOURCE = click.Path(exists=True, resolve_path=True, path_type=Path)
     help="Defaults of a venue that names no edition yet; 0.6 is recommended, and a new demo's.",
 )
 @click.option(
+    "--newest-edition",
+    is_flag=True,
+    help="Give a new data directory the newest edition, unless --edition names one.",
+)
+@click.option(
     "--auth",
     is_flag=True,
     help="Require credentials from now on, and invite an admin. A new --demo takes sign-ups.",
@@ -94,6 +99,7 @@ def up_command(
     single: bool,
     shards: int | None,
     edition: str | None,
+    newest_edition: bool,
     auth: bool,
     detach: bool,
     demo: bool,
@@ -136,6 +142,10 @@ def up_command(
         _refuse_the_other_form(data, single=single)
         _refuse_lost_shard(data)
     is_new = not _holds_exchange(data)
+    if is_new and (newest_edition or demo):
+        from exchange.model.venue.editions import NEWEST_EDITION
+
+        edition = edition or NEWEST_EDITION
     paper = PaperVenue(**paper_options)
     if paper:
         paper.check(data, is_new=is_new, is_plain=not (demo or shards))
@@ -220,14 +230,11 @@ def _run_in_this_process(options: _UpOptions, log: Path | None) -> int:
     if token_source(data) or (options.auth and not has_auth(data)):
         turn_on_auth(data, options.port, single=options.single, shards=options.shards)
     TOKEN.set(local_token(data))
-    edition = options.edition
     if options.demo_seed is not None and options.is_new:
         from cli.local.demo.past_days import backdate
-        from exchange.model.venue.editions import NEWEST_EDITION
 
         click.echo("demo: starting the nodes", err=True)
         backdate()
-        edition = edition or NEWEST_EDITION
     if options.shards:
         run = partial(run_shards, count=options.shards, single=options.single)
     elif options.single:
@@ -243,7 +250,7 @@ def _run_in_this_process(options: _UpOptions, log: Path | None) -> int:
         bare=options.no_demo_setup or bool(options.paper) or is_shard,
         log=log,
         with_services=not options.no_services,
-        edition=edition,
+        edition=options.edition,
     )
 
 

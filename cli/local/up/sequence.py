@@ -141,6 +141,8 @@ async def _start_services(nodes: ReadyNodes) -> None:
 async def _announce(options: SetupOptions, nodes: ReadyNodes, edition_notice: str) -> None:
     data = options.data
     home = nodes.home
+    if nodes.takes_commands and not home.services.is_enabled:
+        home.services.announce([await _ouch_notice(nodes)], once=True)
     home.services.announce([edition_notice, *nodes.notices], once=True)
     if nodes.takes_commands:
         home.services.announce(await invite_first_admin(data, home.endpoints))
@@ -153,6 +155,21 @@ async def _announce(options: SetupOptions, nodes: ReadyNodes, edition_notice: st
     )
     nodes.print_warnings()
     print_errors(service_errors(data))
+
+
+async def _ouch_notice(nodes: ReadyNodes) -> str:
+    """The primary's OUCH address, which the services print among their own if they run."""
+    from exchange.client import ClientError
+    from exchange.rpc.catalogue import request_for
+
+    request = request_for("Heartbeat", instance="up")  # without services it registers nothing
+    endpoints = nodes.home.endpoints
+    async with own_client(endpoints, timeout=nodes.setup_timeout_s, routed=False) as client:
+        try:
+            answer = await client.call(request)
+        except ClientError as error:
+            return f"ouch: the address is not known: {error.message}"
+    return f"ouch: {answer.ouch_endpoint or 'off'}"
 
 
 def is_announced(data: Path) -> bool:

@@ -62,7 +62,7 @@ class ServiceProcess:
         self._is_demo = demo
         self._data = data
         self._environment = environment
-        self._enabled = enabled
+        self.is_enabled = enabled
         self._child: subprocess.Popen[bytes] | None = None
         self._task: asyncio.Task[None] | None = None
         self._started = asyncio.Event()
@@ -72,7 +72,7 @@ class ServiceProcess:
     async def start(self, endpoints: str, *, wait: bool = True) -> None:
         """Start the services, and wait until they run or have failed. The market stays up."""
         self._remove_files()
-        if not self._enabled:
+        if not self.is_enabled:
             return
         if self._is_demo and not self._per_shard:
             click.echo("demo: starting the services", err=True)
