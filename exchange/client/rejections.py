@@ -1,7 +1,8 @@
 """Explain a rejected order with the figures behind it.
 
-From rules version 10, a rejection for funds or margin has them in its text. For the others they are
-read afterwards, from the instrument and the account as they are then.
+The server gives an instrument's tick, lot and limits and, from rules version 10, the figures of
+funds and margin. What it leaves out, such as an account's limits, is read afterwards, from the
+instrument and the account as they are then.
 """
 
 from __future__ import annotations
@@ -14,24 +15,29 @@ from exchange.client.display.methods import twin
 from exchange.client.errors import ClientError
 from exchange.client.messages import AccountLimits, ExecutionReport, Instrument, Portfolio
 from exchange.model.enums import ExecType
+from exchange.model.market.instrument import TickBand
+from exchange.model.market.order_limits import OrderLimits, limit_text, without_wire_units
 from exchange.model.money.risk import AccountType
+from exchange.model.notation.decimals import parse_units
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.reject import TEXT
 from exchange.model.reject import RejectReason as R
+from exchange.model.units import CASH_DECIMALS
 
 _WITH_FIGURES = tuple(f"{text}: " for text in TEXT.values())
 
 
 async def explain_rejection(client: AsyncClient, report: ExecutionReport) -> str:
-    """The reason for a rejection with its numbers; the report's text if none can be read."""
+    """The reason for a rejection with its numbers in displayed units, where they can be read."""
     client, report = twin(client, AsyncClient), getattr(report, "raw", report)
-    if report.text.startswith(_WITH_FIGURES):
-        return report.text
+    text = without_wire_units(report.text)
+    if text.startswith(_WITH_FIGURES):
+        return text
     try:
         instrument = await client.get_instrument(report.symbol)
         portfolio, *_ = await _shard(client, report.symbol).portfolios(account=report.account)
     except ClientError:
-        return report.text
+        return text
     # The report of a rejected replace describes the order as it was, not the request.
     qty = value = None
     if report.exec_type == ExecType.REJECTED.value:
@@ -42,9 +48,12 @@ async def explain_rejection(client: AsyncClient, report: ExecutionReport) -> str
                 * PriceScale.of(instrument).decimal(report.price)
                 * instrument.contract_multiplier
             )
-    figures = _of_instrument(instrument, report.price) | _of_account(portfolio, instrument, value)
+    if text in TEXT.values():  # an older server, an old report or a duplicate
+        limit = limit_text(_limits(instrument), report.symbol, report.reject_reason, report.price)
+        text += without_wire_units(limit)
+    figures = _of_band(instrument) | _of_account(portfolio, instrument, value)
     figures |= _maximums(instrument, portfolio.limits, qty, value)
-    return figures.get(report.reject_reason, "{}").format(report.text)
+    return figures.get(report.reject_reason, "{}").format(text)
 
 
 def lacks_figures(error: ClientError) -> bool:
@@ -103,26 +112,26 @@ def qty_limit(limits: AccountLimits, name: str) -> str:
     return f"{raw} (smallest units)" if raw else getattr(limits, f"{name}_display") or "0"
 
 
-def _of_instrument(instrument: Instrument, price: int) -> dict[int, str]:
-    scale = PriceScale.of(instrument)
-    reached = (row.tick_size for row in instrument.tick_table if row.from_price <= price)
-    tick_size = max(reached, default=instrument.tick_size)
-    tick = scale.steps.decimal(tick_size)
-    lot = decimal_of(instrument.lot_size, instrument.qty_decimals)
-    least = decimal_of(instrument.min_order_qty, instrument.qty_decimals)
-    least_value = f"{instrument.min_order_notional} {instrument.currency}"
-    reference = scale.decimal(instrument.reference_price)
-    return {
-        R.PRICE_NOT_A_TICK_MULTIPLE: f"{{}} of {tick:f}",
-        R.QUANTITY_NOT_A_LOT_MULTIPLE: f"{{}} of {lot:f}",
-        R.BELOW_MIN_ORDER_QTY: f"{{}} of {least:f}",
-        R.BELOW_MIN_ORDER_NOTIONAL: f"{{}} of {least_value}",
-        R.PRICE_OUT_OF_BAND: f"{{}} of {instrument.static_band_bp} bp around {reference:f}",
-        **dict.fromkeys(
-            (R.INVALID_STOP_PRICE, R.INVALID_TRAIL, R.INVALID_PEG), f"{{}}; the tick is {tick:f}"
-        ),
-        **dict.fromkeys((R.INVALID_DISPLAY_QTY, R.INVALID_MIN_QTY), f"{{}}; the lot is {lot:f}"),
-    }
+def _limits(instrument: Instrument) -> OrderLimits:
+    return OrderLimits(
+        instrument.tick_size,
+        tuple(TickBand(row.from_price, row.tick_size) for row in instrument.tick_table),
+        instrument.lot_size,
+        instrument.min_order_qty,
+        instrument.max_order_qty,
+        parse_units(instrument.min_order_notional or "0", CASH_DECIMALS, most=None),
+        int(instrument.max_order_notional or 0),
+        PriceScale.of(instrument),
+        instrument.qty_decimals,
+        instrument.currency,
+        instrument.base_asset,
+        bool(instrument.bond.face_value),
+    )
+
+
+def _of_band(instrument: Instrument) -> dict[int, str]:
+    reference = PriceScale.of(instrument).decimal(instrument.reference_price)
+    return {R.PRICE_OUT_OF_BAND: f"{{}} of {instrument.static_band_bp} bp around {reference:f}"}
 
 
 def _of_account(

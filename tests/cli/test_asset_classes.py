@@ -32,7 +32,7 @@ def test_a_coin_is_bought_by_amount_held_and_transferred(sh):
     assert "check digits" in sh("member update carl --lei 5493001KJTIIGC8Y1R13", 1)
     sh("cash adjust carl carl OP 100 --reason in")
     sh("order submit --member bob SOL/OP sell 10 40 --short --capacity principal")
-    assert "of 5 OP" in sh("order submit --member carl SOL/OP buy 0.1 40", 1)
+    assert "min_order_notional: 5 OP" in sh("order submit --member carl SOL/OP buy 0.1 40", 1)
     assert " 2.5 40 " in sh("order submit --member carl SOL/OP buy 0 --cash-qty 100")
     sh("cash hold carl carl SOL 2")
     short = sh("cash transfer carl alice SOL 0.6 --reason gift", 1)

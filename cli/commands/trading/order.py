@@ -500,7 +500,9 @@ def _tell(app: App, scales: Scales, outcome: OrderOutcome) -> None:
         }
         output.record(told, {})
     else:
-        output.rows("reports", outcome.reports, report_columns(scales))
+        is_explained = outcome.is_rejected and not outcome.poss_dup
+        explained = [outcome.reports[0].exec_id] if is_explained else []
+        output.rows("reports", outcome.reports, report_columns(scales, explained))
         if outcome.omitted_count:
             from_seq = outcome.reports[0].exec_id
             warn(

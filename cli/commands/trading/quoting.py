@@ -34,6 +34,7 @@ def mass_quote(app: App, /, words: tuple[str, ...], member: str | None, **named:
       exctl order mass-quote --member mm1 ABC 100@9.99 100@10.01 XYZ 50@20.10 -
     """
     from exchange.client import Quote
+    from exchange.model.market.order_limits import without_wire_units
 
     if len(words) % 3:
         raise click.UsageError("each quote is three words: SYMBOL BID ASK")
@@ -43,11 +44,11 @@ def mass_quote(app: App, /, words: tuple[str, ...], member: str | None, **named:
     scales = scales_of(app.run(lambda client: client.list_instruments(), member=member))
     results = app.run(lambda client: client.mass_quote(quotes, **named), member=member).results
     reports = [report for result in results for report in result.reports]
-    app.output.rows("reports", reports, report_columns(scales))
     answers: list[Any] = [*reports, *(one.mass_cancel_report for one in results)]
     rejected = [row for row in answers if row.reject_reason]
+    app.output.rows("reports", reports, report_columns(scales, {row.exec_id for row in rejected}))
     for row in rejected:
-        warn(f"{row.cl_ord_id}: {row.text}")
+        warn(f"{row.cl_ord_id}: {without_wire_units(row.text)}")
     sys.exit(exit_codes.REFUSED if rejected else exit_codes.OK)
 
 

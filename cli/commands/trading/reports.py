@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
 from typing import TYPE_CHECKING, Any
 
 from cli.framework.output import canceled_by, enum_name
@@ -13,8 +14,13 @@ if TYPE_CHECKING:
     from exchange.client.messages import ExecutionReport, MassCancelReport
 
 
-def report_columns(scales: Scales) -> Any:
-    """Columns of reports."""
+def report_columns(scales: Scales, explained: Container[int] = ()) -> Any:
+    """Columns of reports. `explained` has the exec ids of rejections whose figures go to stderr."""
+    from exchange.model.market.order_limits import without_limit, without_wire_units
+
+    def text(row: ExecutionReport) -> str:
+        shown = without_limit(row.text, row.reject_reason) if row.exec_id in explained else row.text
+        return without_wire_units(shown)
 
     def qty(row: ExecutionReport, units: int) -> object:
         return scales[row.symbol].at(row).qty(units)
@@ -35,7 +41,7 @@ def report_columns(scales: Scales) -> Any:
         "fee": lambda row: row.commission,
         "poss_dup": lambda row: "yes" if row.poss_dup else "",
         "text": lambda row: (
-            row.text
+            text(row)
             or enum_name(row, "reject_reason")
             or enum_name(row, "cancel_reason")
             or forced_cause(row)

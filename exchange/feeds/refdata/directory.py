@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from exchange.engine.port import Engine
 from exchange.feeds.refdata.directory_parts import DirectoryPart, split
 from exchange.feeds.refdata.instrument_versions import InstrumentVersions
+from exchange.feeds.refdata.present_limits import UNKNOWN_SEQ, PresentLimits
 from exchange.feeds.refdata.records import Record, Records, UnreadableRecord
 from exchange.feeds.refdata.shard_map import ACCOUNT, MEMBER, RISK, ShardMap
 from exchange.model.batches.batch import EventBatch
@@ -83,6 +84,7 @@ class Directory:
         self.records = Records()
         self.shards = ShardMap(self.records)
         self.versions = InstrumentVersions()
+        self.limits = PresentLimits()
         self.records.watch(HISTORIES, Fork)
         self.records.watch(FORMER_TERMS, Instrument)
         self.rules_version = NEWEST_RULES
@@ -123,26 +125,30 @@ class Directory:
 
     def load(self, engine: Engine) -> None:
         """Replace the contents with the engine's reference data."""
-        self.restore([DirectoryPart.of(engine)])
+        self.restore([DirectoryPart.of(engine)], engine.next_event_seq)
 
     reload = load
 
-    def restore(self, parts: Iterable[DirectoryPart]) -> None:
-        """Replace everything in place, since others hold references to the tables."""
+    def restore(self, parts: Iterable[DirectoryPart], next_seq: int = UNKNOWN_SEQ) -> None:
+        """Replace everything in place, since others hold references to the tables.
+
+        `next_seq` is the first event after the state that the parts hold.
+        """
         for table in vars(self).values():
             if isinstance(table, dict | list | set | Records):
                 table.clear()
         self.revision += 1
         self.shards.forget_changes()
+        self.limits.clear()
         for part in parts:
-            self._load_part(part)
+            self._load_part(part, next_seq)
         self.shards.reload()
         self.versions.load(self.records)
 
-    def _load_part(self, part: DirectoryPart) -> None:
+    def _load_part(self, part: DirectoryPart, next_seq: int) -> None:
         self.rules_version = part.rules_version
         for instrument, phase in part.instruments:
-            self._put_instrument(instrument)
+            self._put_instrument(instrument, next_seq)
             self._phases[instrument.instrument_id] = phase
         self._perpetuals.update((terms.instrument_id, terms) for terms in part.perpetuals)
         for member in part.members:
@@ -176,7 +182,7 @@ class Directory:
                     previous = self._instruments.get(instrument.instrument_id)
                     if previous and reads_differently(previous, instrument):
                         self.versions.add(seq, previous)
-                    self._put_instrument(instrument)
+                    self._put_instrument(instrument, seq)
                 case MemberChanged(member=member):
                     self._put_member(member)
                     self.shards.note(seq, MEMBER, member.member_id)
@@ -207,8 +213,9 @@ class Directory:
                 case _:
                     self.shards.note(seq, RISK)
 
-    def _put_instrument(self, instrument: Instrument) -> None:
+    def _put_instrument(self, instrument: Instrument, seq: int) -> None:
         self.revision += 1
+        self.limits.put(instrument, seq)
         previous = self._instruments.get(instrument.instrument_id)
         if previous is None or previous.symbol != instrument.symbol:
             self._naming_order.append(instrument)

@@ -71,9 +71,10 @@ class GatewayLinkHub:
         self._retired: set[int] = set()
         self._keys = (number % _KEYS for number in count())
         self._named_count = 0
+        self._limits_revision = 0
         for reason, text in TEXT.items():
             self.gateways.set_reason_text(int(reason), text)
-        self._learn_names()
+        self._learn_directory()
         self._loop.add_reader(self.gateways.notification_fd(), self._take_news)
 
     @property
@@ -115,7 +116,7 @@ class GatewayLinkHub:
     def on_batches(self, batches: Sequence[EventBatch]) -> None:
         """Publish and answer those of these entries that the loop has not."""
         self.events.publish(batches)
-        self._learn_names()
+        self._learn_directory()
         if self.gateways.answered_index() < batches[-1].head.log_index:
             for batch in batches:
                 if left := self.gateways.answer(batch.raw):
@@ -145,13 +146,18 @@ class GatewayLinkHub:
         except Exception as error:  # outermost: a node that cannot answer must stop
             self.core.fail(error)
 
-    def _learn_names(self) -> None:
+    def _learn_directory(self) -> None:
         for one in self.core.directory.named_from(self._named_count):
             if isinstance(one, Instrument):
                 self.gateways.set_instrument(one.instrument_id, one.symbol, one.is_scaled)
             else:
                 self.gateways.set_account(one.account_id, one.member_id, one.name)
             self._named_count += 1
+        limits = self.core.directory.limits
+        if limits.revision != self._limits_revision:
+            for change in limits.packed_after(self._limits_revision):
+                self.gateways.set_limits(*change)
+            self._limits_revision = limits.revision
 
     def _take_news(self) -> None:
         for link, cut_tails, has_ended in self.gateways.take_notifications():

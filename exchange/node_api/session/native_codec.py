@@ -1,8 +1,8 @@
 """The order codec in native code: the same answers as the Python codec, which stays its oracle.
 
-Keeps the table of names up to date and hands messages over. What the native code does not take
-(malformed bytes, groups, text beyond ASCII, busts and corrections) goes to the Python codec as it
-came, so that errors have one wording.
+Keeps the tables of names and limits up to date and hands messages over. What the native code does
+not take (malformed bytes, groups, text beyond ASCII, busts and corrections) goes to the Python
+codec as it came, so that errors have one wording.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ BYTES_PER_NUMBER = 8
 class NativeOrderCodec:
     """The C++ codec of order sessions and report streams.
 
-    Besides names and the newest batches, it keeps nothing between calls.
+    Besides names, limits and the newest batches, it keeps nothing between calls.
     """
 
     name = NATIVE
@@ -43,7 +43,9 @@ class NativeOrderCodec:
     def __init__(self) -> None:
         self._python = PythonOrderCodec()
         self._directory: Directory | None = None
+        self._revision = 0
         self._named_count = 0
+        self._limits_revision = 0
         self._codec = _codec_with_reasons()
 
     def decode(
@@ -119,15 +121,22 @@ class NativeOrderCodec:
 
     def learn(self, directory: Directory) -> None:
         if directory is not self._directory:
-            self._codec, self._directory, self._named_count = _codec_with_reasons(), directory, 0
-        if directory.named_count == self._named_count:
+            self._codec = _codec_with_reasons()
+            self._directory = directory
+            self._named_count = 0
+            self._limits_revision = 0
+        elif directory.revision == self._revision:
             return
+        self._revision = directory.revision
         for one in directory.named_from(self._named_count):
             if isinstance(one, Instrument):
                 self._codec.instrument(one.instrument_id, one.symbol)
             else:
                 self._codec.account(one.account_id, one.member_id, one.name)
         self._named_count = directory.named_count
+        for change in directory.limits.packed_after(self._limits_revision):
+            self._codec.limits(*change)
+        self._limits_revision = directory.limits.revision
 
 
 def _codec_with_reasons() -> CODEC.Codec:

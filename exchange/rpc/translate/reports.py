@@ -30,6 +30,7 @@ from exchange.model.event import (
     Triggered,
 )
 from exchange.model.market.dark import is_dark
+from exchange.model.market.order_limits import limit_text
 from exchange.model.money.risk_event import TradeBusted, TradeCorrected
 from exchange.model.orders.term_table import TERMS, TermUnit
 from exchange.model.orders.terms import OrderTerms
@@ -159,16 +160,18 @@ class ExecutionReportBuilder:
     def _of_one_order(self, record: EventRecord, member_id: int) -> Report | None:
         event = record.event
         if isinstance(event, CancelRejected):
-            return self._cancel_rejected(event) if event.member_id == member_id else None
+            is_own = event.member_id == member_id
+            return self._cancel_rejected(event, record.seq) if is_own else None
         order = getattr(event, "order", None)
         if order is None or order.member_id != member_id:
             return None
         match event:
             case Accepted():
                 return self._report(ExecType.NEW, order)
-            case Rejected(reason=reason, detail=detail):
+            case Rejected():
                 report = self._report(ExecType.REJECTED, order)
-                report.reject_reason, report.text = _reason(reason, detail)
+                report.reject_reason = api_enum(event.reason)
+                report.text = self._text(event, record.seq, order.instrument_id, order.price)
                 return report
             case Canceled():
                 report = self._report(ExecType.CANCELED, order)
@@ -263,8 +266,20 @@ class ExecutionReportBuilder:
         _stamp(report, seq, log_index, ts_ns)
         return report
 
-    def _cancel_rejected(self, event: CancelRejected) -> Report:
-        reason, text = _reason(event.reason, event.detail)
+    def _text(
+        self, event: Rejected | CancelRejected, seq: int, instrument_id: int, price: int = 0
+    ) -> str:
+        """The reason's sentence with the engine's figures, or else with the instrument's limit."""
+        sentence = reject_text(event.reason)
+        if event.detail:
+            return f"{sentence}: {event.detail}"
+        limits = self._directory.limits.at(instrument_id, seq)
+        if limits is None:
+            return sentence
+        symbol = self._directory.symbol(instrument_id)
+        return sentence + limit_text(limits, symbol, event.reason, price)
+
+    def _cancel_rejected(self, event: CancelRejected, seq: int) -> Report:
         return Report(
             order_id=event.order_id,
             cl_ord_id=event.cl_ord_id,
@@ -272,8 +287,8 @@ class ExecutionReportBuilder:
             exec_type=api_enum(ExecType.CANCEL_REJECTED),
             ord_status=api_enum(event.ord_status),
             symbol=self._directory.symbol(event.instrument_id),
-            reject_reason=reason,
-            text=text,
+            reject_reason=api_enum(event.reason),
+            text=self._text(event, seq, event.instrument_id),
             is_replace=bool(event.is_replace),
             account=self._account(event.account_id),
             id_scope=event.id_scope,
@@ -288,7 +303,8 @@ class ExecutionReportBuilder:
         report.orig_cl_ord_id = event.orig_cl_ord_id
         report.poss_dup = True
         if exec_type in {ExecType.REJECTED, ExecType.CANCEL_REJECTED}:
-            report.reject_reason, report.text = _reason(event.reason)
+            report.reject_reason = api_enum(event.reason)
+            report.text = reject_text(event.reason)
         elif event.reason:
             report.cancel_reason = api_enum(event.reason)
         return report
@@ -325,11 +341,6 @@ def _identify(message: Report | common_pb2.Order, order: OrderState) -> None:
 
 def _book(order: OrderState) -> common_pb2.BookKind:
     return common_pb2.BOOK_KIND_DARK if is_dark(order.flags) else common_pb2.BOOK_KIND_UNSPECIFIED
-
-
-def _reason(reason: int, detail: str = "") -> tuple[common_pb2.RejectReason, str]:
-    text = reject_text(reason)
-    return api_enum(reason), f"{text}: {detail}" if detail else text
 
 
 def _stamp(report: Report | pb.MassCancelReport, seq: int, log_index: int, ts_ns: int) -> None:

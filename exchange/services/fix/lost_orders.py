@@ -26,6 +26,7 @@ from exchange.client import ClientError, SeqNotAvailableError, UnavailableError
 from exchange.client.errors import Fault
 from exchange.model.batches.event_scan import kinds_of
 from exchange.model.event import SessionChanged
+from exchange.model.market.order_limits import without_wire_units
 from exchange.protocols.fix.codec import FixMessage, fields, parse, whole_number
 from exchange.protocols.fix.connection import FixConnection
 from exchange.services.fix import restores
@@ -206,7 +207,8 @@ class LostOrderFinder:
             text = f"message {doubt.number} was not stored, but reached the exchange: "
             journal.log("event", text + fields(*request, *answer))
             journal.lost_orders.put(
-                order.exec_id, LostOrder(request, order.reject_reason, order.text)
+                order.exec_id,
+                LostOrder(request, order.reject_reason, without_wire_units(order.text)),
             )
             if _is_next(journal, doubt):
                 journal.next_in += 1

@@ -43,6 +43,11 @@ Ref reason(CodecState& state, uint32_t number, Utf8 text) {
   return none();
 }
 
+Ref limits(CodecState& state, uint32_t instrument_id, uint64_t since_seq, std::string_view rows) {
+  state.texts.set_limits(instrument_id, since_seq, rows);
+  return none();
+}
+
 Ref instrument(CodecState& state, uint32_t id, Utf8 symbol) {
   state.names.instrument(id, symbol);
   return none();
@@ -226,6 +231,7 @@ PyMethodDef functions[] = {
 
 PyMethodDef methods[] = {
     py::def<reason>("reason", "The sentence for a reject reason: number, text."),
+    py::def<limits>("limits", "The limits that rejections name: instrument_id, since_seq, rows."),
     py::def<instrument>("instrument", "A name: instrument_id, symbol."),
     py::def<account>("account", "A name: account_id, member_id, name."),
     py::def<decode>("decode", "A message as fields, or None if it is not for this codec."),

@@ -8,32 +8,13 @@
 #include "digits.hpp"
 #include "messages.gen.hpp"
 #include "names.hpp"
+#include "reason_texts.hpp"
 
 namespace lockstep::codec {
 
 constexpr size_t kReportRoom = 4096;  // of a report with everything in it, and of a result's head
 constexpr uint64_t kDarkBook = 2;  // BookKind of the API
 constexpr uint8_t kMaker = 1, kTaker = 2;
-
-// A table of the message text for each reject reason.
-class ReasonTexts {
- public:
-  void set(uint32_t reason, std::string_view text) { texts_[reason] = text; }
-  std::string_view of(uint32_t reason) {
-    auto found = texts_.find(reason);
-    if (found != texts_.end()) return found->second;
-    return texts_[reason] = "refused with reason " + std::to_string(reason);
-  }
-  // With the detail of a rejection, if it has one. Valid until the next call.
-  std::string_view of(uint32_t reason, std::string_view detail) {
-    if (detail.empty()) return of(reason);
-    return detailed_.assign(of(reason)).append(": ").append(detail);
-  }
-
- private:
-  std::unordered_map<uint32_t, std::string> texts_;
-  std::string detailed_;
-};
 
 // ExecType of the API (FIX 150).
 enum class ExecType : uint8_t {
@@ -229,7 +210,7 @@ class ReportWriter {
     if (e.order.member_id != member_id_) return;
     ReportFields f = of(ExecType::rejected, e.order);
     f.reject_reason = e.reason;
-    f.text = texts_.of(e.reason, e.detail);
+    f.text = texts_.of({e.reason, e.detail, seq_, e.order.instrument_id, e.order.price}, names_);
     write<field>(f, e.order);
   }
   template <uint32_t field>
@@ -308,7 +289,7 @@ class ReportWriter {
     pen.text<7>(names_.symbol(e.instrument_id));
     pen.text<8>(names_.account_name(e.account_id));
     pen.number<22>(uint64_t{e.reason});
-    pen.text<23>(texts_.of(e.reason, e.detail));
+    pen.text<23>(texts_.of({e.reason, e.detail, seq_, e.instrument_id, /*price=*/0}, names_));
     pen.again(stand_);
     pen.number<30>(uint64_t{e.is_replace != 0});
     pen.number<41>(uint64_t{e.id_scope});

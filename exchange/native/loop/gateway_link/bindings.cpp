@@ -46,6 +46,12 @@ Ref set_reason_text(Self& self, uint32_t reason, Utf8 text) {
   return py::none();
 }
 
+Ref set_limits(Self& self, uint32_t instrument_id, uint64_t since_seq, std::string_view rows) {
+  self->with_machine(
+      [&](Machine& machine) { machine.reference.reason_texts.set_limits(instrument_id, since_seq, rows); });
+  return py::none();
+}
+
 Ref set_instrument(Self& self, uint32_t instrument_id, Utf8 symbol, bool is_scaled) {
   self->with_machine([&](Machine& machine) { machine.reference.names.instrument(instrument_id, symbol, is_scaled); });
   return py::none();
@@ -206,6 +212,7 @@ Ref take_access_rows(Self& self) {
 PyMethodDef methods[] = {
     py::def<open>("open"),
     py::def<set_reason_text>("set_reason_text"),
+    py::def<set_limits>("set_limits"),
     py::def<set_instrument>("set_instrument"),
     py::def<set_account>("set_account"),
     py::def<input_fd>("input_fd"),

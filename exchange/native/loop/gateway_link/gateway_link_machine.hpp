@@ -349,7 +349,7 @@ class GatewayLinkMachine {
       has_kind[static_cast<size_t>(record.kind)] = true;
       return true;
     });
-    // Only Python can bring the names up to date.
+    // Only Python can bring the names and limits up to date.
     bool changes_instrument = has_kind[EventKind::INSTRUMENT_CHANGED_];
     if (is_called_by_loop && (changes_instrument || has_kind[EventKind::ACCOUNT_CHANGED_])) return false;
 

@@ -11,6 +11,7 @@ from exchange.client.decimals import INT64_MAX
 from exchange.client.messages import ExecutionReport
 from exchange.errors import invalid
 from exchange.model.enums import ExecType
+from exchange.model.market.order_limits import without_wire_units
 from exchange.model.reject import RejectReason
 from exchange.services.runtime import Permission
 from exchange.services.web.decoding import Id, Name, Params, View
@@ -72,7 +73,8 @@ async def executions(call: Call, params: ExecutionParams, topic: Topic) -> Updat
 async def _execution(call: Call, report: ExecutionReport, stops: TriggeredStops) -> Execution:
     report = venue_reports.make_unique(call.ctx, report)
     kind = ExecType(report.exec_type).name
-    execution = Execution(str(report.exec_id), kind, report.cl_ord_id, detail=report.text)
+    detail = without_wire_units(report.text)
+    execution = Execution(str(report.exec_id), kind, report.cl_ord_id, detail=detail)
     if report.reject_reason:
         execution.code = RejectReason(report.reject_reason).name
     else:

@@ -16,6 +16,7 @@ from exchange.client.rejections import explain_rejection
 from exchange.client.shards.moved_symbols import is_duplicate, is_misrouted
 from exchange.client.transport.caller import submit_plain
 from exchange.model.enums import OrdType, Side
+from exchange.model.market.order_limits import without_wire_units
 from exchange.model.reject import RejectReason
 from exchange.model.store.shards import shard_number
 from exchange.protocols.gateway_link.commands import PlainCommand, PlainOrder
@@ -51,7 +52,8 @@ class Rejection(Problem):
     def __init__(self, report: AnyReport | pb.MassCancelReport) -> None:
         reason = RejectReason(report.reject_reason)
         status = REJECT_STATUSES.get(reason, 422)
-        super().__init__(status, reason.name, report.text, clientOrderId=report.cl_ord_id)
+        text = without_wire_units(report.text)
+        super().__init__(status, reason.name, text, clientOrderId=report.cl_ord_id)
         self.is_repeat = report.poss_dup
 
 

@@ -32,6 +32,8 @@ def open_gateways(position=(0, 0), directory=None):
     if directory:
         for one in directory.instruments():
             gateways.set_instrument(one.instrument_id, one.symbol, one.is_scaled)
+        for change in directory.limits.packed_after(0):
+            gateways.set_limits(*change)
         for member in directory.members():
             for one in directory.accounts(member.member_id):
                 gateways.set_account(one.account_id, one.member_id, one.name)

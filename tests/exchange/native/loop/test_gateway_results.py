@@ -88,7 +88,7 @@ def test_a_rejection_turns_the_frames_results_into_a_message(stack):
     assert (header.log_index, header.epoch) == (head.log_index - 1, head.epoch)
     [rejected], [accepted] = (one.reports for one in response.results)
     assert (rejected.exec_type, accepted.cl_ord_id) == (api.EXEC_TYPE_REJECTED, "b")
-    assert rejected.text.startswith(TEXT[rejected.reject_reason])
+    assert rejected.text.startswith(f"{TEXT[rejected.reject_reason]}: 0.01 USD (on the wire")
     assert rejected.log_index == header.log_index
 
 

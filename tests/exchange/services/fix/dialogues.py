@@ -89,7 +89,7 @@ async def refusals(fix, trade, admin):
             (f"{BUY}|38=1.001|44=1", 99, "1.001"),
             (f"{BUY}|38={10**30}|44=1", 99, "OrderQty"),
             (f"{BUY}|38=-1|44=1", 99, "-1"),
-            (f"{BUY}|38=1|44=100.001", 99, "tick"),
+            (f"{BUY}|38=1|44=100.001", 99, "tick size: 0.01 USD"),
             (f"{BUY}|38=1|44=100|1=nope", 15, "account"),
             (f"{BUY}|38=1|44=100|18=S", 11, "ExecInst"),
             (f"{BUY}|38=1|44=100|15=EUR", 11, "USD"),
@@ -100,6 +100,7 @@ async def refusals(fix, trade, admin):
     ):
         answer = await fix.ask(f"35=D|11=@r{number}|{terms}", f"150=8|39=8|103={code}|37=NONE")
         assert word in answer[58]
+        assert "on the wire" not in answer[58]
     await fix.ask(f"35=D|11={'x' * 300}|{BUY}|38=1|44=100", "150=8")
     await fix.ask("35=BE|923=u|924=1|553=x", "35=j|372=BE|380=3")
 

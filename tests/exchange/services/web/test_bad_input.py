@@ -27,11 +27,12 @@ async def test_a_bad_order_is_refused_with_its_cause(alice):
         ({"clientOrderId": "x" * 37}, 400, "clientOrderId"),
         ({"expiresAt": "9999-01-01T00:00:00Z"}, 400, "not between 1970 and 2262"),
         ({"price": None}, 422, "price"),
-        ({"price": "99.001"}, 422, "0.01"),
         ({"symbol": "NOPE"}, 422, "unknown symbol 'NOPE'"),
     ):
         order = {"side": "BUY", "quantity": 1, "price": 99} | fields
         assert cause in (await alice.order(**order, status=status))["detail"]
+    off_tick = await alice.order(side="BUY", quantity=1, price="99.001", status=422)
+    assert off_tick["detail"] == "price must be a multiple of the tick size: 0.01 USD"
     assert (await alice.get("/orders?open=true"))["orders"] == []
 
 

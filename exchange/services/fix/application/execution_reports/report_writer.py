@@ -12,6 +12,7 @@ from typing import NamedTuple
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import ExecutionReport
 from exchange.model.market.instrument import Instrument
+from exchange.model.market.order_limits import without_wire_units
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders.forced import FORCED_SOURCES, forced_cause
 from exchange.model.orders.term_table import TermUnit
@@ -336,7 +337,7 @@ class ExecutionReportWriter:
     def _change_fields(self, report: AnyReport, exec_type: str) -> str:
         """The leading fields of a replace, rejection, expiry, restatement or trigger."""
         cancel_reason = report.cancel_reason
-        text = report.text
+        text = without_wire_units(report.text)
         reason_field: Field = (378, None)  # A field without a value is left out.
         if cancel_reason == api.CANCEL_REASON_REPLACED_TO_CUM_QTY:
             exec_type = "5"  # FIX reports this cancel as a replace.

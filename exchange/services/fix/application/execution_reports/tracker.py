@@ -28,6 +28,7 @@ from exchange.client import (
     UnavailableError,
 )
 from exchange.client.shards.arrivals import MovedOrderBarrier
+from exchange.model.market.order_limits import without_wire_units
 from exchange.model.orders.forced import forced_cause
 from exchange.model.store.histories import Fork
 from exchange.model.store.shard_transfer import SESSION_BITS
@@ -508,7 +509,8 @@ class ExecutionTracker:
         """Answer an order that a crash has kept out of the store."""
         request = self._pop_lost_order(report.exec_id)
         if report.exec_type == api.EXEC_TYPE_REJECTED:
-            reject(self.peer, request, report.reject_reason, report.text, event=report.exec_id)
+            text = without_wire_units(report.text)
+            reject(self.peer, request, report.reject_reason, text, event=report.exec_id)
         else:
             self._on_event(report, terms_reports, None)
 
@@ -722,7 +724,7 @@ class ExecutionTracker:
         """Answer a request that the engine rejected or recognised as a duplicate."""
         peer = self.peer
         reason = report.reject_reason
-        text = report.text
+        text = without_wire_units(report.text)
         is_duplicate = report.poss_dup or reason == _DUPLICATE
         is_rejected_order = report.exec_type == api.EXEC_TYPE_REJECTED and not report.poss_dup
         if is_rejected_order and report.session_id not in self.order_sessions:
@@ -731,7 +733,7 @@ class ExecutionTracker:
             return
         if not self._is_awaited(report):
             return
-        request = self.answer(report.cl_ord_id, report.text)
+        request = self.answer(report.cl_ord_id, text)
         if request is None:
             return
         if is_duplicate:
