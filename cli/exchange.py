@@ -38,7 +38,9 @@ TABLE = {
 }
 
 
-@click.group(cls=LazyGroup, table=TABLE, context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(
+    "exchange", cls=LazyGroup, table=TABLE, context_settings={"help_option_names": ["-h", "--help"]}
+)
 @click.version_option(package_name="lockstep-exchange", prog_name="exchange")
 def main() -> None:
     """Run the exchange on this machine. `exctl` operates it.

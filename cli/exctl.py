@@ -268,7 +268,9 @@ TABLE = {name: command for section in SECTIONS.values() for name, command in sec
 
 
 @click.group(
+    "exctl",
     cls=LazyGroup,
+    guesses="cli.exctl_guesses",
     table=TABLE,
     sections={heading: dict(sorted(section.items())) for heading, section in SECTIONS.items()},
     params=global_options(with_env=True),

@@ -22,6 +22,7 @@ from exchange.files.safe_text import printable
 
 WRITE_ERRORS = {errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO, errno.EPIPE}
 YOUNG_OBJECTS_MAX = 50_000
+TYPED = "lazy_group.typed"
 MAY_BE_EMPTY = frozenset({"--operators"})
 """Options for which an empty value is an empty list."""
 
@@ -37,7 +38,8 @@ class LazyCommand(NamedTuple):
 class LazyGroup(click.Group):
     """A click group with a table of commands to import on use.
 
-    `sections` divides the table under headings for the help.
+    `sections` divides the table under headings for the help. `guesses` names a module whose
+    `GUESSES` are suggested for an unknown command.
     """
 
     def __init__(
@@ -45,10 +47,12 @@ class LazyGroup(click.Group):
         *args: Any,
         table: Mapping[str, LazyCommand],
         sections: Mapping[str, Mapping[str, LazyCommand]] | None = None,
+        guesses: str = "",
         **kwargs: Any,
     ) -> None:
         super().__init__(*args, **kwargs)
         self._table = table
+        self._guesses = guesses
         self._sections = sections or {"Commands": table}
         self.context_settings["token_normalize_func"] = lambda word: word.lower().replace("_", "-")
 
@@ -63,20 +67,18 @@ class LazyGroup(click.Group):
             name, value = word.split("=", 1) if word[:2] == "--" and "=" in word else (before, word)
             if not value.strip() and name not in MAY_BE_EMPTY and not ctx.resilient_parsing:
                 ctx.fail(f"the argument after {name!r} is empty; is a shell variable unset?")
+        ctx.meta[TYPED] = tuple(args)
         return super().parse_args(ctx, args)
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Suggest close names for a mistyped command; `help X` is `X --help`."""
+        """`help X` is `X --help`."""
         if args == ["help"]:
             self.parse_args(ctx, ["--help"])
         elif args[0] == "help":
             args = [*args[1:], "--help"]
-        try:
-            return super().resolve_command(ctx, args)
-        except click.NoSuchCommand:
-            raise click.NoSuchCommand(args[0], possibilities=self._table, ctx=ctx) from None
+        return super().resolve_command(ctx, args)
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(self._table)
@@ -101,6 +103,11 @@ class LazyGroup(click.Group):
             sys.stdout = Path(os.devnull).open("w", encoding="utf-8")  # noqa: SIM115 - to the end
         try:
             return super().invoke(ctx)
+        except (click.NoSuchCommand, click.NoSuchOption) as error:
+            from cli.framework.command_search import with_suggestions
+
+            guesses = importlib.import_module(self._guesses).GUESSES if self._guesses else {}
+            raise with_suggestions(error, ctx, ctx.meta[TYPED], guesses) from None
         except (KeyboardInterrupt, click.Abort):
             click.echo(err=True)
             sys.exit(exit_codes.INTERRUPTED)

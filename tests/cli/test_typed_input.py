@@ -25,9 +25,9 @@ def typed(exctl):
         ('cancel-all --member "" --reason x --yes', 2, "'--member' is empty"),
         ("restrict add --member= --symbol XYZ --reason x", 2, "'--member' is empty"),
         ('order submit --member alice ABC sell 1 --stop " "', 2, "'--stop' is empty"),
-        ("stauts", 2, "'status'"),
-        ("instruments", 2, "'instrument'"),
-        ("order sumbit", 2, "'submit'"),
+        ("stauts", 2, "exctl status "),
+        ("instruments", 2, "exctl instrument "),
+        ("order sumbit", 2, "exctl order submit "),
         ("help order submit", 0, "--tif"),
         ("order submit --member Alice ABC buy 1 1", 4, "did you mean alice?"),
         ("limits set alcie alice --retail", 1, "did you mean alice?"),
@@ -36,7 +36,7 @@ def typed(exctl):
         ("order submit --member alice ABC buy 1 MARKET --stp cancel_both", 0, "cancel"),
         ("order submit --member alice ABC buy 1 200 --type stop_limit --stop 200", 0, "new"),
         ("order submit --member alice ABC buy 1 99 --stop 98", 1, "--stop needs --type stop"),
-        ("order submit --member alice ABC buy 1 99.001", 1, "tick size of 0.01"),
+        ("order submit --member alice ABC buy 1 99.001", 1, "tick size: 0.01 USD"),
         ("order submit --member alice ABC buy 1,000 99", 2, "'1,000'"),
         ("order submit --member alice ABC buy 1 99,50", 2, "'99,50'"),
         ("instrument add V --tick 1 --asset-class Equity --currency usd", 0, "USD"),
@@ -55,6 +55,13 @@ def typed(exctl):
 )
 def test_a_typed_line(typed, line, code, text):
     assert text in typed(line, code).output
+
+
+@pytest.mark.parametrize("line", ["submit ABC buy 1 99.001", "mass-quote ABC 1@99.001 -"])
+def test_a_rejection_shows_the_tick_once_in_displayed_units(typed, line):
+    output = typed(f"order {line} --member alice", 1).output
+    assert output.count("0.01 USD") == 1
+    assert "on the wire" not in output
 
 
 @pytest.mark.parametrize(
