@@ -14,3 +14,5 @@ lint:
 breaking:
   use:
     - FILE
+  except:
+    - FILE_SAME_GO_PACKAGE # releases up to 0.5.0 have none; `make proto` enforces its value
