@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from exchange.alarms.raised import add_node_alarm
 from exchange.client.errors import ClientError
-from exchange.client.messages import GetStatusResponse, NodeStatus, Register
+from exchange.client.messages import Deposition, GetStatusResponse, NodeStatus, Register
 from exchange.model.versions.rules_version import RULES_8
 
 DOWN = "down"
@@ -85,6 +85,19 @@ class ClusterView(NamedTuple):
         if not self.answers or not self.newest.HasField("register"):
             return None
         return self.newest.register
+
+    @property
+    def last_deposition(self) -> Deposition | None:
+        """The newest change of primary, with all that the nodes know of it; None if none does."""
+        known = [one.last_deposition for one in self.answers if one.HasField("last_deposition")]
+        if not known:
+            return None
+        newest_epoch = max(one.epoch for one in known)
+        merged = Deposition()
+        for one in known:
+            if one.epoch == newest_epoch:
+                merged.MergeFrom(one)
+        return merged
 
     @property
     def primary_doubt(self) -> str:

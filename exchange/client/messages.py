@@ -17,6 +17,7 @@ from exchange.api.v1.asset_service_pb2 import AmountOwed, TransferLeg
 from exchange.api.v1.cluster_service_pb2 import (
     CompareDigestsResponse,
     CreateSnapshotResponse,
+    Deposition,
     GetDigestResponse,
     GetDrStatusResponse,
     GetStatusResponse,
@@ -91,6 +92,7 @@ __all__ = [
     "CreateSnapshotResponse",
     "CrossingSession",
     "DarkRules",
+    "Deposition",
     "ExecutionReport",
     "FeeSchedule",
     "FundingRate",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple, Protocol, TypeVar
 
 from exchange.engine.capture import Captured
@@ -112,6 +112,26 @@ class DigestResult(NamedTuple):
     events_digest: bytes
 
 
+class Deposition(NamedTuple):
+    """A change of primary: `node` lost the lead to `successor`, which began `epoch`.
+
+    Attributes:
+        time_ns: of the successor's first log entry, in Unix time; 0 = not known.
+        is_planned: whether it was a planned hand-over; None = not known.
+    """
+
+    node: str
+    epoch: int
+    successor: str
+    time_ns: int = 0
+    is_planned: bool | None = None
+
+
+async def no_deposition() -> Deposition | None:
+    """`StatusCore.last_deposition` of a node that runs alone."""
+    return None
+
+
 class StatusCore(Protocol):
     """A node with or without a market, as ClusterService sees it. Event loop thread only."""
 
@@ -154,6 +174,9 @@ class StatusCore(Protocol):
 
     def host_facts(self) -> HostFacts:
         """For this node's own row."""
+
+    def last_deposition(self) -> Awaitable[Deposition | None]:
+        """The last change of primary that this node knows of."""
 
     def scrubbed_s(self) -> float:
         """When the last scrub of this node's data ended, in Unix time; 0 if none has."""

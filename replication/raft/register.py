@@ -41,6 +41,7 @@ from replication.raft.file import JournalFile
 from replication.raft.journal import RaftJournal
 from replication.raft.lead import election_timeout_s
 from replication.raft.state import (
+    PrimaryChange,
     RegisterCommand,
     RegisterCommandResult,
     RegisterState,
@@ -167,6 +168,11 @@ class RaftRegister:
     def read(self) -> RegisterValue:
         """The newest committed value known here, which may be stale."""
         return self._value
+
+    @property
+    def last_primary_change(self) -> PrimaryChange | None:
+        """The newest change of primary in the committed history; as stale as `read`."""
+        return self._state.last_primary_change
 
     def read_barrier(self, timeout_s: float | None = None) -> RegisterValue:
         """The value after everything that was committed when this was called.

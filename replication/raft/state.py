@@ -48,6 +48,18 @@ class RegisterCommandResult(msgspec.Struct, frozen=True):
     is_changed: bool
 
 
+class PrimaryChange(msgspec.Struct, frozen=True):
+    """A change of the register that gave the lead to another node. It is derived, never stored.
+
+    `is_planned`: the former primary stayed in sync, which it does only in a planned switch.
+    """
+
+    former: str
+    successor: str
+    epoch: int
+    is_planned: bool
+
+
 def pack_change(change: RegisterCommand) -> bytes:
     return msgspec.msgpack.encode(change)
 
@@ -67,6 +79,7 @@ class RegisterState:
 
     def __init__(self, initial: RegisterValue) -> None:
         self.value = initial
+        self.last_primary_change: PrimaryChange | None = None
         self._seen: dict[str, tuple[int, int]] = {}
 
     def apply(self, command: bytes) -> RegisterCommandResult | None:
@@ -86,6 +99,10 @@ class RegisterState:
             or new.cluster_id != held.cluster_id
         ):
             return self._applied(change, CasOutcome.LOST, is_changed=False)
+        if held.primary and new.primary != held.primary:
+            is_planned = held.primary in new.in_sync
+            change_of_primary = PrimaryChange(held.primary, new.primary, new.epoch, is_planned)
+            self.last_primary_change = change_of_primary
         self.value = new
         return self._applied(change, CasOutcome.WON, is_changed=True)
 

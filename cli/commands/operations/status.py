@@ -15,6 +15,7 @@ from cli.framework import exit_codes
 from cli.framework.output import TABLE, warn
 from cli.framework.params import Seconds
 from cli.framework.verb import App, Verb, code_of, print_client_error, with_app
+from cli.inspection.depositions import deposition_line
 from cli.inspection.valuations import ex_date_notice
 
 if TYPE_CHECKING:
@@ -111,6 +112,8 @@ wide_option = click.option("--wide", is_flag=True, help="All columns.")
 def status(app: App, watch: bool, every: float, wide: bool) -> None:
     """Show each node's role, health and progress, and each service's state.
 
+    It also says which primary was deposed last, and when.
+
     Unknown values are left empty. Exits with 5 if a node has an alarm or does not answer, a
     service has a critical alarm, or an expected service has stopped; and with 3 if no endpoint
     answers. It covers all shards, unless --shard names one.
@@ -204,6 +207,8 @@ def _show_cluster(app: App, view: ClusterView, services: Services, wide: bool) -
         app.output.table(shown, [[CELLS[name](node) for name in shown] for node in view.nodes])
         if view.register is not None:
             _tell_register(app, view.register, view.primary_doubt)
+        if (deposition := view.last_deposition) is not None:
+            app.output.note(deposition_line(deposition))
         if paths := [_path(node) for node in view.nodes if node.order_path]:
             app.output.note(f"order path: {', '.join(paths)}")
         if (first := view.foremost) and 0 < first.rules_version < first.newest_rules_version:
@@ -235,6 +240,8 @@ def _document(view: ClusterView, services: Services) -> dict[str, Any]:
 
     told = as_dict(view.newest) if view.answers else {}
     told["nodes"] = [as_dict(node) for node in view.nodes]
+    if (deposition := view.last_deposition) is not None:
+        told["last_deposition"] = as_dict(deposition)
     told["services"] = [as_dict(service) for service in services or ()]
     told["unreachable"] = sorted(view.errors)
     return told
@@ -302,4 +309,5 @@ def register_cells(register: Register, primary_doubt: str = "") -> dict[str, obj
 def _tell_register(app: App, register: Register, primary_doubt: str) -> None:
     cells = register_cells(register, primary_doubt)
     names = ("primary", "epoch", "generation", "in sync", "fenced", "on single copy", "Raft quorum")
-    app.output.note(", ".join(f"{name} {cells[name]}" for name in names))
+    labels = {"fenced": "fenced by operator"}
+    app.output.note(", ".join(f"{labels.get(name, name)} {cells[name]}" for name in names))

@@ -18,10 +18,19 @@ class OnSingleCopy(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     ON_SINGLE_COPY_SPARE: _ClassVar[OnSingleCopy]
     ON_SINGLE_COPY_CONTINUE: _ClassVar[OnSingleCopy]
     ON_SINGLE_COPY_PAUSE: _ClassVar[OnSingleCopy]
+
+class DepositionKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    DEPOSITION_KIND_UNSPECIFIED: _ClassVar[DepositionKind]
+    DEPOSITION_KIND_TAKEOVER: _ClassVar[DepositionKind]
+    DEPOSITION_KIND_HAND_OVER: _ClassVar[DepositionKind]
 ON_SINGLE_COPY_UNSPECIFIED: OnSingleCopy
 ON_SINGLE_COPY_SPARE: OnSingleCopy
 ON_SINGLE_COPY_CONTINUE: OnSingleCopy
 ON_SINGLE_COPY_PAUSE: OnSingleCopy
+DEPOSITION_KIND_UNSPECIFIED: DepositionKind
+DEPOSITION_KIND_TAKEOVER: DepositionKind
+DEPOSITION_KIND_HAND_OVER: DepositionKind
 
 class Register(_message.Message):
     __slots__ = ("version", "epoch", "generation", "primary", "in_sync", "fenced", "on_single_copy", "healthy", "voters", "leader")
@@ -60,6 +69,20 @@ class Register(_message.Message):
     voters: int
     leader: str
     def __init__(self, version: _Optional[int] = ..., epoch: _Optional[int] = ..., generation: _Optional[int] = ..., primary: _Optional[str] = ..., in_sync: _Optional[_Mapping[str, int]] = ..., fenced: _Optional[_Mapping[str, str]] = ..., on_single_copy: _Optional[_Union[OnSingleCopy, str]] = ..., healthy: _Optional[bool] = ..., voters: _Optional[int] = ..., leader: _Optional[str] = ...) -> None: ...
+
+class Deposition(_message.Message):
+    __slots__ = ("node", "epoch", "successor", "time", "kind")
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    EPOCH_FIELD_NUMBER: _ClassVar[int]
+    SUCCESSOR_FIELD_NUMBER: _ClassVar[int]
+    TIME_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    node: str
+    epoch: int
+    successor: str
+    time: _timestamp_pb2.Timestamp
+    kind: DepositionKind
+    def __init__(self, node: _Optional[str] = ..., epoch: _Optional[int] = ..., successor: _Optional[str] = ..., time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., kind: _Optional[_Union[DepositionKind, str]] = ...) -> None: ...
 
 class NodeStatus(_message.Message):
     __slots__ = ("name", "role", "endpoint", "pid", "healthy", "epoch", "durable_seq", "applied_seq", "digest", "lag_ms", "start_time", "trading_day", "open_orders", "pending_commands", "subscribers", "disk_free_bytes", "alarms", "version", "engine", "codec", "durability", "kind", "in_sync", "committed_seq", "lag_entries", "lag_bytes", "memory_bytes", "generation", "may_serve", "connected", "queued_bytes", "rules_version", "newest_rules_version", "memory_needed_bytes", "memory_limit_bytes", "clock_error_ns", "tls", "encrypted", "overrides", "order_path", "order_path_reason", "disk_days_left", "backup_time", "scrub_time", "resume_time", "host", "serves_metrics", "lacks_native_engine", "backup_places", "raised_alarms")
@@ -184,20 +207,22 @@ class GetStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetStatusResponse(_message.Message):
-    __slots__ = ("header", "nodes", "last_seq", "auth_mode", "register", "first_seq")
+    __slots__ = ("header", "nodes", "last_seq", "auth_mode", "register", "first_seq", "last_deposition")
     HEADER_FIELD_NUMBER: _ClassVar[int]
     NODES_FIELD_NUMBER: _ClassVar[int]
     LAST_SEQ_FIELD_NUMBER: _ClassVar[int]
     AUTH_MODE_FIELD_NUMBER: _ClassVar[int]
     REGISTER_FIELD_NUMBER: _ClassVar[int]
     FIRST_SEQ_FIELD_NUMBER: _ClassVar[int]
+    LAST_DEPOSITION_FIELD_NUMBER: _ClassVar[int]
     header: _common_pb2.ResponseHeader
     nodes: _containers.RepeatedCompositeFieldContainer[NodeStatus]
     last_seq: int
     auth_mode: str
     register: Register
     first_seq: int
-    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., nodes: _Optional[_Iterable[_Union[NodeStatus, _Mapping]]] = ..., last_seq: _Optional[int] = ..., auth_mode: _Optional[str] = ..., register: _Optional[_Union[Register, _Mapping]] = ..., first_seq: _Optional[int] = ...) -> None: ...
+    last_deposition: Deposition
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., nodes: _Optional[_Iterable[_Union[NodeStatus, _Mapping]]] = ..., last_seq: _Optional[int] = ..., auth_mode: _Optional[str] = ..., register: _Optional[_Union[Register, _Mapping]] = ..., first_seq: _Optional[int] = ..., last_deposition: _Optional[_Union[Deposition, _Mapping]] = ...) -> None: ...
 
 class GetDigestRequest(_message.Message):
     __slots__ = ()

@@ -8,7 +8,14 @@ from typing import NoReturn, TypeVar
 from exchange.engine.capture import Captured
 from exchange.engine.port import Engine
 from exchange.errors import NotServing
-from exchange.rpc.ports import DigestResult, EventRange, HostFacts, NodeStatus, SnapshotResult
+from exchange.rpc.ports import (
+    Deposition,
+    DigestResult,
+    EventRange,
+    HostFacts,
+    NodeStatus,
+    SnapshotResult,
+)
 
 T = TypeVar("T")
 
@@ -24,6 +31,7 @@ class ArbiterCore:
         rows: its status, itself first.
         fail: stops the node.
         alarm_names: the names of the alarms in its own row.
+        deposition: the last change of primary in its register.
     """
 
     def __init__(
@@ -33,6 +41,8 @@ class ArbiterCore:
         rows: Callable[[], list[NodeStatus]],
         fail: Callable[[BaseException], None],
         alarm_names: Callable[[], tuple[str, ...]] = tuple,
+        *,
+        deposition: Callable[[], Deposition | None] = lambda: None,
     ) -> None:
         self.alarm_names = alarm_names
         self.host_facts: Callable[[], HostFacts] = HostFacts
@@ -40,6 +50,7 @@ class ArbiterCore:
         self._identity = (cluster_id, node_name)
         self._rows = rows
         self._fail = fail
+        self._deposition = deposition
 
     @property
     def cluster_id(self) -> str:
@@ -62,6 +73,10 @@ class ArbiterCore:
     def resumed_ns(self) -> int:
         """0: an arbiter has no log that could have gone back."""
         return 0
+
+    async def last_deposition(self) -> Deposition | None:
+        """The last change of primary, without its time, which only the log has."""
+        return self._deposition()
 
     def scrubbed_s(self) -> float:
         """0: an arbiter has no log to scrub."""

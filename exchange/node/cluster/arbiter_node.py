@@ -20,6 +20,7 @@ from exchange.files.hosts import this_host
 from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.node.cluster.arbiter_core import ArbiterCore
 from exchange.node.cluster.clock_watch import ClockWatch
+from exchange.node.cluster.depositions import registered_deposition
 from exchange.node.cluster.forwarding_peers import ForwardingPeers
 from exchange.node.cluster.link_certificates import LinkCertificates
 from exchange.node.cluster.links import cluster_of, link_settings, raft_register
@@ -111,6 +112,7 @@ class ArbiterNode:
                 self._rows,
                 self._on_fault,
                 lambda: self._alarms.names,
+                deposition=lambda: registered_deposition(register),
             )
             core.host_facts = lambda: HostFacts(this_host(), bool(self.config.metrics_listen))
             core.primary_endpoint = lambda: peers.leader().endpoint

@@ -31,6 +31,7 @@ from exchange.model.wire.codec import decode_entry_head
 from exchange.native.loop import WireFactory, new_loop
 from exchange.node.cluster.clock_guard import ClockGuard
 from exchange.node.cluster.clock_watch import ClockWatch
+from exchange.node.cluster.depositions import DepositionFinder, deposition_logger
 from exchange.node.cluster.forwarding_peers import ForwardingPeers
 from exchange.node.cluster.link_certificates import LinkCertificates
 from exchange.node.cluster.links import link_settings, plan_of, raft_register
@@ -51,6 +52,7 @@ from exchange.node.process.fail_stop import fail_stop
 from exchange.node.repair.archive_fill import ArchiveFiller
 from exchange.node.repair.restart import restart_if_damaged
 from exchange.node.repair.while_running import PeerRepair
+from exchange.rpc.ports import Deposition
 from exchange.sequencer.clock import monotonic_ns
 from replication.absent_register import AbsentRegister
 from replication.hooks import ReplicationHalt, ReplicationHooks
@@ -110,6 +112,7 @@ class ClusterNode:
         self._register_links: Links | None = None
         self._replicator: Replicator | None = None
         self._host: MarketHost | None = None
+        self._depositions: DepositionFinder | None = None
         self._turning = asyncio.Lock()
         self._stopped = False
         self.restart: Callable[[], None] | None = None  # asks for an orderly one, for a repair
@@ -176,6 +179,7 @@ class ClusterNode:
             self._endpoint = TlsEndpoint(link_settings(self.config, certificates.identity))
             self._register = register = self._make_register(data, facts)
             self._replicator = replicator = self._make_replicator(data, facts, register)
+            self._depositions = DepositionFinder(data.journal, register)
             self.steering = OperatorActions(self.config, replicator, lambda: self.core, data.meta)
             links = [one for one in (self._register_links, self._endpoint_links) if one]
             self._status = status = ClusterStatus(self._cluster, replicator, links)
@@ -204,6 +208,7 @@ class ClusterNode:
                     on_fault=self._on_fault,
                     announce_rules=replicator.announce_rules,
                     peer_rules=replicator.peer_rules,
+                    last_deposition=self._last_deposition,
                 ),
                 self._peers,
             )
@@ -240,6 +245,8 @@ class ClusterNode:
         async with self._turning:
             if self._host is not None:
                 await self._host.close()
+        if self._depositions is not None:
+            await self._depositions.close()
         if self._replicator is not None:
             await asyncio.to_thread(self._replicator.stop)
         if self._register is not None:
@@ -289,6 +296,12 @@ class ClusterNode:
         peers = self._cluster.peers_of(self.config.node_name)
         return [node.name for node in peers if node.kind != "arbiter"]
 
+    async def _last_deposition(self) -> Deposition | None:
+        if self._depositions is None:
+            raise InvariantViolation("NODE_NOT_STARTED")
+        core = self.core
+        return await self._depositions.last(core.epoch, core.applied_index)
+
     def _api_of(self, name: str) -> str:
         return self._cluster.api_of(name)
 
@@ -301,6 +314,7 @@ class ClusterNode:
         register, self._register_links = raft_register(
             self.config, self.links_endpoint, data.path, self._on_register_halt
         )
+        register.watch(deposition_logger(register, name))
         return register
 
     def _make_replicator(

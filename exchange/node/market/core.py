@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
@@ -71,12 +71,14 @@ from exchange.node_api.ouch.connection import RUN
 from exchange.node_api.servicers.cluster.latency_servicer import fairness_of
 from exchange.rpc.access.access_log import with_origin, with_origins
 from exchange.rpc.ports import (
+    Deposition,
     DigestResult,
     EventRange,
     HostFacts,
     NodeStatus,
     Orders,
     SnapshotResult,
+    no_deposition,
 )
 from exchange.sequencer.applier import AppliedEntry
 from exchange.sequencer.committer import Committer, CommitterCallbacks
@@ -171,6 +173,7 @@ class MarketCore:
         self._describe = describe
         self._pace = pace
         self.scrubbed_s: Callable[[], float] = float  # when the last scrub ended; 0 = none has
+        self.last_deposition: Callable[[], Awaitable[Deposition | None]] = no_deposition
         self._snapshots = SnapshotTaker(
             query=self.query,
             settle=self._settle,

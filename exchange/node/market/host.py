@@ -15,7 +15,7 @@ import logging
 import math
 import os
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -66,7 +66,7 @@ from exchange.rpc.access.access_gaps import CarriedEvents, GapMarker, LastRunFil
 from exchange.rpc.access.access_log import RequestOrigin
 from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.access.principal import Principal
-from exchange.rpc.ports import HostFacts, NodeStatus, SnapshotResult
+from exchange.rpc.ports import Deposition, HostFacts, NodeStatus, SnapshotResult, no_deposition
 from exchange.sequencer.clock import FOLLOW_NS, BackdatedClock, BentClock, SystemClock
 from exchange.sequencer.ports import PRIMARY, Clock, ReplicatedLog
 from exchange.sequencer.recovery import RecoveryReport
@@ -106,6 +106,7 @@ class NodeEnvironment(NamedTuple):
         snapshot_stored: called after a snapshot is durable; any thread.
         on_fault: the node must stop; any thread.
         announce_rules, peer_rules: as `ActiveRules` takes them.
+        last_deposition: the last change of primary, for the status.
     """
 
     cluster: ClusterControl | None
@@ -115,6 +116,7 @@ class NodeEnvironment(NamedTuple):
     on_fault: Callable[[BaseException], None]
     announce_rules: Callable[[int], None] = lambda _: None
     peer_rules: Callable[[], Mapping[str, int]] = dict
+    last_deposition: Callable[[], Awaitable[Deposition | None]] = no_deposition
 
 
 class MarketHost:
@@ -245,6 +247,7 @@ class MarketHost:
         core.scrubbed_s = lambda: self.scrub.finished_s
         core.host_facts = partial(self._host_facts, core)
         core.resumed_ns = self._suspension.resumed_ns
+        core.last_deposition = self._around.last_deposition
         core.start()
         self._start_pruner(history)
         if until_leading:

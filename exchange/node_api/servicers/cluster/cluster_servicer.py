@@ -23,11 +23,17 @@ from exchange.node_api.servicers.cluster.maintenance import MaintenanceServicer
 from exchange.rpc.access.permissions import Permission, allows
 from exchange.rpc.access.principal import operator_of
 from exchange.rpc.call import Call
-from exchange.rpc.ports import Core, HostFacts, NodeStatus, StatusCore
+from exchange.rpc.ports import Core, Deposition, HostFacts, NodeStatus, StatusCore
 from exchange.rpc.translate.header import response_header
 
 RANGE_SEQS_MAX = 100_000
 PART_BYTES = 1 << 20
+DEPOSITION_KINDS = {
+    None: pb.DEPOSITION_KIND_UNSPECIFIED,
+    False: pb.DEPOSITION_KIND_TAKEOVER,
+    True: pb.DEPOSITION_KIND_HAND_OVER,
+}
+"""By `Deposition.is_planned`."""
 
 
 class ClusterServicer(MaintenanceServicer):
@@ -47,6 +53,7 @@ class ClusterServicer(MaintenanceServicer):
 
     async def GetStatus(self, request: pb.GetStatusRequest, call: Call) -> pb.GetStatusResponse:
         """The nodes, this one first."""
+        deposition = await self._core.last_deposition()
         nodes = [_node(status) for status in self._core.status()]
         _describe_alarms(nodes, self._core.alarm_names())
         if resumed_ns := self._core.resumed_ns():
@@ -65,6 +72,7 @@ class ClusterServicer(MaintenanceServicer):
             first_seq=self._core.first_seq,
             auth_mode=self._auth_mode,
             register=register_of(self._cluster.register()) if self._cluster else None,
+            last_deposition=_deposition(deposition) if deposition else None,
         )
 
     async def GetDigest(self, request: pb.GetDigestRequest, call: Call) -> pb.GetDigestResponse:
@@ -153,6 +161,18 @@ class ClusterServicer(MaintenanceServicer):
             last_log_index=found.last_log_index,
             events=found.events if request.with_events else b"",
         )
+
+
+def _deposition(deposition: Deposition) -> pb.Deposition:
+    message = pb.Deposition(
+        node=deposition.node,
+        epoch=deposition.epoch,
+        successor=deposition.successor,
+        kind=DEPOSITION_KINDS[deposition.is_planned],
+    )
+    if deposition.time_ns:
+        message.time.FromNanoseconds(deposition.time_ns)
+    return message
 
 
 def _describe_alarms(nodes: Sequence[pb.NodeStatus], own_names: Sequence[str]) -> None:

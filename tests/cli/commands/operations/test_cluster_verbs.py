@@ -120,7 +120,7 @@ def test_status_tells_of_every_node_once_and_who_is_down(running: Running) -> No
     assert told["unreachable"] == [GONE]
     assert told["register"]["primary"] == "n1"
     table = exctl(running, "status", code=5).stdout
-    assert "primary n1, epoch 3, generation 1, in sync n1, n2, fenced (none)" in table
+    assert "primary n1, epoch 3, generation 1, in sync n1, n2, fenced by operator (none)" in table
     assert f"alarm on n2: does not answer at {GONE}" in table
     assert "alarm on dr: n1 has no link to it" in table
 
@@ -131,7 +131,7 @@ def test_a_register_that_nobody_knows_is_not_told_as_empty(running: Running) -> 
 
     assert (
         "primary (not known), epoch (not known), generation 1, in sync (not known), "
-        "fenced (not known), on single copy (not known), Raft quorum NO MAJORITY"
+        "fenced by operator (not known), on single copy (not known), Raft quorum NO MAJORITY"
     ) in exctl(running, "status", code=5).stdout
 
 
