@@ -245,7 +245,7 @@ SECTIONS = {
         "journal": LazyCommand(
             HERE + "operations.journal", "journal", "The log of a data directory: verify, dump."
         ),
-        "digest": LazyCommand(HERE + "operations.digest", "digest", "Digests of state and events."),
+        "digest": LazyCommand(HERE + "operations.digest", "digest", "Compare all copies' digests."),
         "dr": LazyCommand(
             HERE + "operations.dr", "dr", "The disaster recovery node: status, test, promote."
         ),
