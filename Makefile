@@ -172,6 +172,10 @@ sim: $(STAMP) ## simulate the replicated log: SEEDS=n (300), or SEED=k to replay
 outages: $(STAMP) ## check that an outage changes no result: SEEDS=n (100), or SEED=k to replay one
 	$(BIN)/python -m chaos.outages $(if $(SEED),--seed $(SEED),--seeds $(or $(SEEDS),100)) $(ARGS)
 
+.PHONY: split-brain
+split-brain: $(RUN_STAMP) ## cut a trading primary off; shows the takeover, its refusal, and that no order is lost
+	@exec $(BIN)/python -m chaos split-brain $(ARGS)
+
 chaos: $(STAMP) ## break things on purpose and check what must hold
 	$(BIN)/python -m chaos $(ARGS)
 

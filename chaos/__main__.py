@@ -3,6 +3,7 @@
 Exits with 1 on a violation and keeps that run's directory. Results go to `var/chaos/latest.json`.
 
     python -m chaos                              every kind of run; failovers 50 times each
+    python -m chaos split-brain                  cut the primary off once, and show each step
     python -m chaos cluster --faults 200         any fault, drawn by weight
     python -m chaos cluster --only kill_primary --faults 50
     python -m chaos netns --faults 30            each node in a network namespace; needs root
@@ -42,8 +43,19 @@ from chaos.faults.catalog import (
 from chaos.faults.fault import NAMESPACES, SHIM, Fault
 from chaos.rig import disk_image, namespaces, shim
 from chaos.rig.site import LAYOUTS
-from chaos.runs import behind, calm, cluster_run, dr_move, kill9, power_run, report, soak
+from chaos.runs import (
+    behind,
+    calm,
+    cluster_run,
+    dr_move,
+    kill9,
+    power_run,
+    report,
+    soak,
+    split_brain,
+)
 from chaos.runs.scenarios import SCENARIOS
+from cli.framework.exit_codes import INTERRUPTED
 
 S = TypeVar(
     "S",
@@ -75,6 +87,8 @@ def main(arguments: list[str] | None = None) -> int:
     signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
     if options.kind == "single":
         return _single(options.kills, options.seed, options.output)
+    if options.kind == "split-brain":
+        return _split_brain(options.seed, options.output)
     if options.kind == "cluster":
         return _drawn(options, options.only or [name for name in FAULTS if name not in NAMESPACED])
     if options.kind == "netns":
@@ -214,6 +228,11 @@ def _single(kills: int, seed: int, output: Path) -> int:
     )
 
 
+def _split_brain(seed: int, output: Path) -> int:
+    work = functools.partial(split_brain.run, seed=seed, tell=_tell)
+    return _run("split-brain", f"split brain, seed {seed}", work, report.split_brain_table, output)
+
+
 def _behind(commands: int, day: int, output: Path) -> int:
     work = functools.partial(behind.run, commands=commands, day=day, tell=_tell)
     head = f"a standby {commands} commands behind"
@@ -246,7 +265,12 @@ def _run(
     base = Path(tempfile.mkdtemp(prefix="lockstep-chaos-"))
     directory = base / "run"
     sys.stdout.write(f"{head}, in {directory}\n")
-    summary = work(directory)
+    try:
+        summary = work(directory)
+    except KeyboardInterrupt:
+        shutil.rmtree(base)
+        _tell("interrupted; the nodes are stopped and the directory is removed")
+        raise SystemExit(INTERRUPTED) from None
     report.write(output, kind, report.content_of(summary))
     sys.stdout.write(table(summary))
     if summary.violations:
@@ -281,6 +305,7 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
     kinds = parser.add_subparsers(dest="kind")
     single = kinds.add_parser("single", parents=[common], help="one node, kill -9")
     single.add_argument("--kills", type=_count, default=SINGLE_KILLS, help="how often (50)")
+    kinds.add_parser("split-brain", parents=[common], help="one partition, step by step")
     kinds.add_parser("cluster", parents=[common, drawn], help="a cluster, faults drawn")
     kinds.add_parser("netns", parents=[common, drawn], help="a cluster in namespaces, root")
     layout = argparse.ArgumentParser(add_help=False)

@@ -92,6 +92,7 @@ class RelayNetwork(Network):
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,
+            start_new_session=True,  # Ctrl-C is for the run; the relay ends with its stdin
         )
         pairs = [(a, b) for a in self.names for b in self.names if a < b]
         self._ports = self._ask({"open": [[a, b, peers[b]] for a, b in pairs]})

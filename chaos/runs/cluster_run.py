@@ -17,6 +17,7 @@ from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 from chaos.checks.checker import HistoryChecker, Violation
 from chaos.checks.history import ClientHistory, CommandState
@@ -48,6 +49,7 @@ from exchange.client import AsyncClient, ClientError
 from exchange.client.messages import GetDigestResponse
 from exchange.config.address import is_loopback
 from exchange.engine.port import Engine
+from storage.errors import StorageError
 
 TABLES = {"snapshots": {"every_commands": 2000, "keep": 2}}
 PRUNING = {"snapshots": {"every_commands": 300, "keep": 1}, "retention": {"bytes": 400_000}}
@@ -68,6 +70,16 @@ STEADY_S = 0.3
 """Of load before each fault, so that there is a last answer to measure from."""
 
 EXECUTIONS_S = 15.0
+LEVEL_S = 15.0
+"""How long the nodes get, once the clients have stopped, to reach the same entry."""
+
+
+class NodeDigest(NamedTuple):
+    """A node's digests of its state and of all events, after an entry."""
+
+    log_index: int
+    state: str
+    events: str
 
 
 @dataclass(slots=True)
@@ -82,6 +94,7 @@ class ClusterSummary:
         whole_s: seconds from the undoing of each fault until the cluster was whole.
         violations: nothing else counts.
         acknowledged: commands with an answer.
+        checked: those of them that were looked up in the log; all, unless the run broke off.
         lost, duplicated: violations of I1 and I2 among them.
         resent: commands that went out again because their outcome was not known.
         cut_entries: that a deposed primary had alone, found in quarantine.
@@ -92,6 +105,8 @@ class ClusterSummary:
         ouch_resumed, ouch_gaps: logins that went on at their sequence number, and that could not.
         commands_by_path: by the nodes' metrics, read before and after each fault.
         faults_by_path: what served on the primary just before each, with the reason for Python.
+        digests: of each node with a log, at the end; none if the run broke off.
+        digests_replayed: by node, how many of its digests were compared with the replay's.
     """
 
     seed: int
@@ -100,6 +115,7 @@ class ClusterSummary:
     whole_s: list[float] = field(default_factory=list)
     violations: list[Violation] = field(default_factory=list)
     acknowledged: int = 0
+    checked: int = 0
     lost: int = 0
     duplicated: int = 0
     resent: int = 0
@@ -112,6 +128,8 @@ class ClusterSummary:
     ouch_gaps: int = 0
     commands_by_path: Counter[str] = field(default_factory=Counter)
     faults_by_path: Counter[str] = field(default_factory=Counter)
+    digests: dict[str, NodeDigest] = field(default_factory=dict)
+    digests_replayed: Counter[str] = field(default_factory=Counter)
 
 
 class ClusterRun:
@@ -131,6 +149,7 @@ class ClusterRun:
 
     Attributes:
         summary: what was done so far.
+        history: what the clients have sent, and the answers.
         probe: whose answers tell who leads.
     """
 
@@ -151,7 +170,7 @@ class ClusterRun:
         self.summary = ClusterSummary(seed)
         self._chance = random.Random(seed)
         self._tell, self._settle = tell, settle
-        self._history = ClientHistory()
+        self.history = ClientHistory()
         self._checker = HistoryChecker(engine)
         self._checked = 0
         self._replayed: list[bytes] = []
@@ -166,13 +185,13 @@ class ClusterRun:
             serve=PRUNED_NODE if self._is_pruned else serve,
         )
         endpoints, access = self._cluster.endpoints, self._cluster.access
-        self.probe = Probe(endpoints, PROBE, SYMBOLS[0], self._history, access=access)
+        self.probe = Probe(endpoints, PROBE, SYMBOLS[0], self.history, access=access)
         rates = dict.fromkeys(SESSIONS, SESSION_RATE) | dict.fromkeys(SINGLES, SINGLE_RATE)
         self._traders = {
             name: LoadTrader(
                 endpoints,
                 name,
-                self._history,
+                self.history,
                 seed=self._chance.getrandbits(64),
                 commands_per_s=rate,
                 access=access,
@@ -198,6 +217,8 @@ class ClusterRun:
             finally:
                 await self._cluster.close()
         self.summary.seconds = time.monotonic() - began
+        self.summary.acknowledged = self.history.acknowledged_count
+        self.summary.checked = self._checked
         self.summary.violations += self._checker.violations
         kinds = Counter(violation.invariant for violation in self.summary.violations)
         self.summary.lost, self.summary.duplicated = kinds["I1"], kinds["I2"]
@@ -229,7 +250,9 @@ class ClusterRun:
                 if self._checker.violations:
                     for client in trading:
                         client.cancel()  # what they wait for may never come
-            if not self._checker.violations:
+            if self._checker.violations:
+                await self._count_losses()
+            else:
                 await self._finish()
             for task in followers:
                 task.cancel()
@@ -274,9 +297,9 @@ class ClusterRun:
             view,
             self._chance,
             self.probe.answer_count,
-            lambda: self._history.newest_index,
+            lambda: self.history.newest_index,
         )
-        acknowledged = self._history.acknowledged_count
+        acknowledged = self.history.acknowledged_count
         begun = time.monotonic()
         await fault.inject(bent)
         switched = await self._switch(begun) if fault.switches else None
@@ -368,10 +391,11 @@ class ClusterRun:
                 continue  # a node that is a little behind; the next round sees it further
             await asyncio.to_thread(self._take_entries, data_dirs, index)
             known = len(self._checker.violations)
+            self.summary.digests_replayed[name] += 1
             self._checker.check_digest(index, digest.state_digest, digest.events_digest)
             if len(self._checker.violations) > known:
                 self._checker.found("I3", f"that was {name}")
-        commands = self._history.since(self._checked)[: acknowledged - self._checked]
+        commands = self.history.since(self._checked)[: acknowledged - self._checked]
         self._checker.check_acknowledged(commands)
         self._checked = acknowledged
 
@@ -390,10 +414,45 @@ class ClusterRun:
         self._replayed += found
         self._checker.replay(found)
 
+    async def _count_losses(self) -> None:
+        """After a violation, look the unchecked answers up in the log of the newest primary."""
+        view = await self._cluster.look()
+        leading = [node for node in view.nodes.values() if node.may_serve]
+        if not leading:
+            return
+        primary = max(leading, key=lambda node: node.epoch)
+        data_dirs = self._data_dirs(view._replace(primary=primary.name))
+        try:
+            await asyncio.to_thread(self._take_entries, data_dirs, primary.durable_seq)
+        except (LookupError, StorageError) as error:
+            self._checker.found("I12", f"the log of {primary.name} cannot be replayed: {error}")
+            return
+        self._checker.check_acknowledged(self.history.since(self._checked))
+        self._checked = self.history.acknowledged_count
+
+    async def _compare_final_digests(self) -> None:
+        """I3: once all nodes are at one entry, their digests are equal."""
+        deadline = time.monotonic() + LEVEL_S
+        while True:
+            answers = await asyncio.gather(*map(self._digest, self._cluster.log_names))
+            self.summary.digests = digests = {
+                name: NodeDigest(one.log_index, one.state_digest, one.events_digest)
+                for name, one in answers
+            }
+            if len({one.log_index for one in digests.values()}) == 1:
+                break
+            if time.monotonic() > deadline:
+                self._checker.found("I12", f"the nodes do not reach one entry: {digests}")
+                return
+            await asyncio.sleep(LOOK_S)
+        if len(set(digests.values())) > 1:
+            self._checker.found("I3", f"the nodes' digests differ: {digests}")
+
     # All clients are done: nothing moves any more but timers.
     async def _finish(self) -> None:
         view = await self._cluster.wait_whole()
-        await self._compare(view, self._history.acknowledged_count)
+        await self._compare_final_digests()
+        await self._compare(view, self.history.acknowledged_count)
         await self._compare_logs()
         checker, log = self._checker, self._replayed
         await asyncio.to_thread(self._compare_with_replayed, self._data_dirs(view))
@@ -401,9 +460,9 @@ class ClusterRun:
             cut = await asyncio.to_thread(quarantined, self._cluster.processes[name].data_dir)
             checker.check_cut(name, cut, log)
             self.summary.cut_entries += len(cut)
-        checker.check_acknowledged(self._history.since(0))
+        checker.check_acknowledged(self.history.since(0))
         open_states = (CommandState.SENT, CommandState.UNKNOWN, CommandState.REFUSED)
-        checker.check_unresolved(self._history.in_state(*open_states))
+        checker.check_unresolved(self.history.in_state(*open_states))
         checker.compare_positions()
         for follower in self._followers:
             expected = checker.executions(follower.member, follower.start_seq)
@@ -411,8 +470,7 @@ class ClusterRun:
             checker.check_executions(follower.member, follower.facts)
         self._check_ouch(checker)
         self.summary.entries = checker.log_index
-        self.summary.acknowledged = self._history.acknowledged_count
-        self.summary.resent = sum(command.attempts > 1 for command in self._history)
+        self.summary.resent = sum(command.attempts > 1 for command in self.history)
 
     def _check_ouch(self, checker: HistoryChecker) -> None:
         for name, trader in self._ouch.items():

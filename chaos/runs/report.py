@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import json
 import math
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from chaos.checks.checker import Violation
+from chaos.checks.checker import VIOLATIONS_MAX, Violation
 from chaos.rig.order_paths import NATIVE
 from chaos.runs.behind import GOAL_S, BehindSummary
-from chaos.runs.cluster_run import ClusterSummary
+from chaos.runs.cluster_run import ClusterSummary, NodeDigest
 from chaos.runs.dr_move import DrSummary
 from chaos.runs.kill9 import Kill9Summary
 from storage.durable import write_durably
@@ -100,8 +100,10 @@ def cluster_table(summary: ClusterSummary) -> str:
         ("entries in the log", f"{summary.entries}, epoch {summary.epoch}"),
         ("cut, in quarantine", f"{summary.cut_entries} entries"),
         ("acknowledged", f"{summary.acknowledged}"),
-        ("lost", f"{summary.lost}"),
-        ("duplicated", f"{summary.duplicated}"),
+        ("lost", _found_in_log(summary.lost, summary)),
+        ("duplicated", _found_in_log(summary.duplicated, summary)),
+        ("digests", _digest_verdict(summary)),
+        ("digests against the replay", _replayed_digests(summary)),
         ("sent again", f"{summary.resent}"),
         ("OUCH messages", f"{summary.ouch_messages}"),
         ("OUCH sessions", f"{summary.ouch_resumed} resumed, {summary.ouch_gaps} past retention"),
@@ -122,6 +124,24 @@ def cluster_table(summary: ClusterSummary) -> str:
         )
     lines += [f"  {violation.invariant}: {violation.text}" for violation in summary.violations]
     return "\n".join([*lines, ""])
+
+
+def split_brain_table(summary: ClusterSummary) -> str:
+    """The verdict of `make split-brain`."""
+    rows = [
+        ("orders acknowledged", f"{summary.acknowledged} (with cancels and replaces)"),
+        ("orders lost", _found_in_log(summary.lost, summary)),
+        ("orders doubled", _found_in_log(summary.duplicated, summary)),
+        *(
+            (f"digest of {name}", f"{digest.state} at entry {digest.log_index}")
+            for name, digest in summary.digests.items()
+        ),
+        ("digests", _digest_verdict(summary)),
+        ("result", "FAILED" if summary.violations else "passed"),
+    ]
+    lines = [f"{name:<21}{value}" for name, value in rows]
+    lines += [f"  {violation.invariant}: {violation.text}" for violation in summary.violations]
+    return "\n".join(["", *lines, ""])
 
 
 def kill9_table(summary: Kill9Summary) -> str:
@@ -242,11 +262,34 @@ def content_of(
     content = {name: getattr(summary, name) for name in summary.__slots__}
     content["violations"] = [one._asdict() for one in summary.violations]
     if isinstance(summary, ClusterSummary):
+        content["digests"] = {name: one._asdict() for name, one in summary.digests.items()}
         content["failover"] = failovers(summary)
         content["goals_ms"] = {
             name: {"p50": goal[0], "p99": goal[1]} for name, goal in GOALS_MS.items()
         }
     return content
+
+
+def _found_in_log(count: int, summary: ClusterSummary) -> str:
+    """A count of lost or duplicated commands, with its limits if the check was not complete."""
+    if summary.checked < summary.acknowledged:
+        return f"{count} of the {summary.checked} that could be checked"
+    return f"at least {count}" if len(summary.violations) >= VIOLATIONS_MAX else f"{count}"
+
+
+def _digest_verdict(summary: ClusterSummary) -> str:
+    nodes_by_digest: defaultdict[NodeDigest, list[str]] = defaultdict(list)
+    for name, digest in summary.digests.items():
+        nodes_by_digest[digest].append(name)
+    groups = [", ".join(names) for names in nodes_by_digest.values()]
+    if not groups:
+        return "not compared: the run broke off"
+    return f"equal on {groups[0]}" if len(groups) == 1 else f"DIFFER: {' against '.join(groups)}"
+
+
+def _replayed_digests(summary: ClusterSummary) -> str:
+    counts = (f"{count} of {name}" for name, count in sorted(summary.digests_replayed.items()))
+    return ", ".join(counts) or "none"
 
 
 def _native_share(commands: Counter[str]) -> str:

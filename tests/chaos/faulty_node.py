@@ -11,6 +11,7 @@
 | patient      | a primary whose disk hangs keeps its place                                |
 | careless     | a flush that failed is taken for one that did not                         |
 | reckless     | with one copy of the log left it acknowledges, whatever was agreed        |
+| unfenced     | a primary that is cut off keeps its lease, and commits alone              |
 | unflushed    | the write-ahead log is never flushed, which only a power cut shows        |
 """
 
@@ -144,6 +145,16 @@ def reckless() -> None:
     Primary.may_commit = property(lambda _: True)  # type: ignore[method-assign, assignment]
 
 
+def unfenced() -> None:
+    """Wait for no other copy, and never lose the lease."""
+
+    def lasting_lease(self: Primary) -> int:
+        return self._state.now_ns + self._state.timing.lease
+
+    Primary.counted_members = lambda _: []  # type: ignore[method-assign, assignment]
+    Primary.lease_until_ns = lasting_lease  # type: ignore[method-assign]
+
+
 def unflushed() -> None:
     """Leave each append in the page cache."""
     wal.WriteAheadLog.flush = lambda _: None  # type: ignore[method-assign, assignment]
@@ -159,9 +170,10 @@ FAULTS = {
     "patient": patient,
     "careless": careless,
     "reckless": reckless,
+    "unfenced": unfenced,
     "unflushed": unflushed,
 }
-OF_THE_PYTHON_PATH = {"early-answer", "forgetful", "believing", "careless", "unflushed"}
+OF_THE_PYTHON_PATH = {"early-answer", "forgetful", "believing", "careless", "unfenced", "unflushed"}
 """The native path would go around these."""
 
 if __name__ == "__main__":
