@@ -22,7 +22,7 @@ LIBRARIES: dict[str, str] = {
     "pysyncobj": r"replication\.raft\.\w+",
     "lmdb": r"storage(\.\w+)*",
     "grpc": r"exchange\.(services|rpc|node_api|client|api|node)(\.\w+)*|replication(\.\w+)+"
-    r"|chaos\.outages\.virtual\.\w+",
+    r"|chaos\.outages\.virtual\.\w+|chaos\.runs\.split_brain",
     "grpc_health": r"exchange\.(services|rpc|node_api|client|node)(\.\w+)*",
     "grpc_reflection": r"exchange\.(services|rpc|node_api|node)(\.\w+)*",
     "grpc_status": r"exchange\.(services|rpc|node_api|client)(\.\w+)*",

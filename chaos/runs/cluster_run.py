@@ -94,7 +94,6 @@ class ClusterSummary:
         whole_s: seconds from the undoing of each fault until the cluster was whole.
         violations: nothing else counts.
         acknowledged: commands with an answer.
-        checked: those of them that were looked up in the log; all, unless the run broke off.
         lost, duplicated: violations of I1 and I2 among them.
         resent: commands that went out again because their outcome was not known.
         cut_entries: that a deposed primary had alone, found in quarantine.
@@ -105,6 +104,7 @@ class ClusterSummary:
         ouch_resumed, ouch_gaps: logins that went on at their sequence number, and that could not.
         commands_by_path: by the nodes' metrics, read before and after each fault.
         faults_by_path: what served on the primary just before each, with the reason for Python.
+        checked: acknowledged commands that were looked up in the log; all, unless it broke off.
         digests: of each node with a log, at the end; none if the run broke off.
         digests_replayed: by node, how many of its digests were compared with the replay's.
     """
@@ -115,7 +115,6 @@ class ClusterSummary:
     whole_s: list[float] = field(default_factory=list)
     violations: list[Violation] = field(default_factory=list)
     acknowledged: int = 0
-    checked: int = 0
     lost: int = 0
     duplicated: int = 0
     resent: int = 0
@@ -128,6 +127,7 @@ class ClusterSummary:
     ouch_gaps: int = 0
     commands_by_path: Counter[str] = field(default_factory=Counter)
     faults_by_path: Counter[str] = field(default_factory=Counter)
+    checked: int = 0
     digests: dict[str, NodeDigest] = field(default_factory=dict)
     digests_replayed: Counter[str] = field(default_factory=Counter)
 

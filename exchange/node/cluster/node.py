@@ -208,9 +208,9 @@ class ClusterNode:
                     on_fault=self._on_fault,
                     announce_rules=replicator.announce_rules,
                     peer_rules=replicator.peer_rules,
-                    last_deposition=self._last_deposition,
                 ),
                 self._peers,
+                last_deposition=self._last_deposition,
             )
             await self._host.open(until_leading=False)
             clocks = self._clock_watch(self._host, replicator)

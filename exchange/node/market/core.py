@@ -155,6 +155,8 @@ class MarketCore:
 
     host_facts: Callable[[], HostFacts] = HostFacts
 
+    last_deposition: Callable[[], Awaitable[Deposition | None]] = staticmethod(no_deposition)
+
     def __init__(
         self,
         identity: NodeIdentity,
@@ -173,7 +175,6 @@ class MarketCore:
         self._describe = describe
         self._pace = pace
         self.scrubbed_s: Callable[[], float] = float  # when the last scrub ended; 0 = none has
-        self.last_deposition: Callable[[], Awaitable[Deposition | None]] = no_deposition
         self._snapshots = SnapshotTaker(
             query=self.query,
             settle=self._settle,

@@ -106,7 +106,6 @@ class NodeEnvironment(NamedTuple):
         snapshot_stored: called after a snapshot is durable; any thread.
         on_fault: the node must stop; any thread.
         announce_rules, peer_rules: as `ActiveRules` takes them.
-        last_deposition: the last change of primary, for the status.
     """
 
     cluster: ClusterControl | None
@@ -116,7 +115,6 @@ class NodeEnvironment(NamedTuple):
     on_fault: Callable[[BaseException], None]
     announce_rules: Callable[[int], None] = lambda _: None
     peer_rules: Callable[[], Mapping[str, int]] = dict
-    last_deposition: Callable[[], Awaitable[Deposition | None]] = no_deposition
 
 
 class MarketHost:
@@ -128,6 +126,7 @@ class MarketHost:
         replicated: its log.
         around: see there.
         peers: for forwarding calls to the primary; None for a node that runs alone.
+        last_deposition: gives the last change of primary, for the status.
     """
 
     def __init__(
@@ -137,6 +136,8 @@ class MarketHost:
         replicated: ReplicatedLog,
         around: NodeEnvironment,
         peers: Peers | None = None,
+        *,
+        last_deposition: Callable[[], Awaitable[Deposition | None]] = no_deposition,
     ) -> None:
         self.config = config
         self.recovery: RecoveryReport | None = None
@@ -147,6 +148,7 @@ class MarketHost:
         self._log = replicated
         self._around = around
         self._peers = peers
+        self._last_deposition = last_deposition
         self._disk = DiskForecast()
         self._started_at_ns = time.time_ns()
         self._suspension = SuspendWatch()
@@ -247,7 +249,7 @@ class MarketHost:
         core.scrubbed_s = lambda: self.scrub.finished_s
         core.host_facts = partial(self._host_facts, core)
         core.resumed_ns = self._suspension.resumed_ns
-        core.last_deposition = self._around.last_deposition
+        core.last_deposition = self._last_deposition
         core.start()
         self._start_pruner(history)
         if until_leading:
