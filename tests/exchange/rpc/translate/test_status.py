@@ -21,7 +21,7 @@ from exchange.errors import (
 )
 from exchange.feeds.readers.subscription import HistoryGone, SlowReader
 from exchange.model.reject import RejectReason
-from exchange.rpc.catalogue import node_services
+from exchange.rpc.catalogue import all_rpcs
 from exchange.rpc.metrics import CODE_NAMES
 from exchange.rpc.translate.status import REASONS, answer, code_of_refusal
 
@@ -103,20 +103,32 @@ def test_service_config_retries_unavailable_only() -> None:
     assert all(policy["maxAttempts"] <= 5 for policy in policies)
 
 
-def test_service_config_has_every_method_and_no_stream_ends_by_its_timeout() -> None:
-    rows = {
-        (name["service"], name.get("method", "")): row
+def service_config_rows() -> dict[tuple[str, str], dict[str, object]]:
+    pairs = [
+        ((name["service"], name.get("method", "")), row)
         for row in SERVICE_CONFIG
         for name in row["name"]
-    }
-    methods = [method for service in node_services() for method in service.methods]
-    names = {(method.containing_service.full_name, method.name) for method in methods}
+    ]
+    assert len(dict(pairs)) == len(pairs), "gRPC refuses a config that has a name twice"
+    return dict(pairs)
+
+
+def test_service_config_has_every_method_and_no_stream_ends_by_its_timeout() -> None:
+    rows = service_config_rows()
+    names = {(rpc.service.full_name, rpc.name) for rpc in all_rpcs()}
     assert {name for name in rows if name[1]} <= names
-    for method in methods:
-        service = method.containing_service.full_name
-        row = rows.get((service, method.name)) or rows[service, ""]
-        is_stream = method.server_streaming or method.client_streaming
-        assert ("timeout" in row) is not is_stream, method.full_name
+    for rpc in all_rpcs():
+        row = rows.get((rpc.service.full_name, rpc.name)) or rows[rpc.service.full_name, ""]
+        is_stream = rpc.method.server_streaming or rpc.method.client_streaming
+        assert ("timeout" in row) is not is_stream, rpc.method.full_name
+
+
+def test_service_config_retries_only_the_reads_of_service_processes() -> None:
+    rows = service_config_rows()
+    for rpc in all_rpcs():
+        row = rows.get((rpc.service.full_name, rpc.name)) or rows[rpc.service.full_name, ""]
+        if rpc.host and "timeout" in row:
+            assert ("retryPolicy" in row) is rpc.rules.read, rpc.method.full_name
 
 
 def test_not_leader_says_who_leads() -> None:
