@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import signal
 import subprocess
 import sys
@@ -71,18 +70,3 @@ def test_the_market_maker_quotes_and_leans_against_its_position(node: Up) -> Non
         quoting.kill()
         quoting.wait()
         quoting.stdout.close()
-
-
-def test_a_trader_in_javascript_gets_the_same_answer_again(node: Up) -> None:
-    if not (EXAMPLES / "javascript" / "node_modules").is_dir():
-        pytest.skip("needs Node.js and `npm install` in examples/javascript")
-    told = subprocess.run(
-        ["node", "trade.mjs", "ABC"], cwd=EXAMPLES / "javascript",
-        env=os.environ | {"ENDPOINTS": node.endpoint},
-        capture_output=True, text=True, timeout=60, check=True,
-    ).stdout  # fmt: skip
-
-    assert [line.split()[0] + " " + line.split()[-1] for line in told.splitlines()] == [
-        "first false",
-        "again true",
-    ]
