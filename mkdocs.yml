@@ -27,6 +27,7 @@ nav:
       - tutorials/stock-exchange.md
       - tutorials/crypto-venue.md
       - tutorials/public-venue.md
+      - tutorials/grpc-client.md
       - tutorials/connecting.md
       - tutorials/backtest.md
       - tutorials/bot-testing.md
