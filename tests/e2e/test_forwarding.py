@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from types import SimpleNamespace
 
 import pytest
@@ -34,6 +34,8 @@ from tests.waiting import TIMEOUT_S, eventually
 
 ALICE = member("alice")
 DIRECT = "lockstep-direct", "1"
+PATIENT = {"suspect_ms": 5000, "lease_ms": 5000, "grace_ms": 6000, "shrink_ms": 10_000}
+"""A busy machine must not cause a failover in the tests that have no fault."""
 
 
 @asynccontextmanager
@@ -46,7 +48,7 @@ async def venue(path, *, auth="open", limits=None, edition="0.6", relayed=False)
     tokens.write_text(f'[[token]]\nname = "root"\nrole = "operator"\nsha256 = "{digest}"\n')
 
     def tables_of(node):
-        tables = {"limits": limits or {}}
+        tables = {"limits": limits or {}, "cluster.timings": {} if relayed else PATIENT}
         own = {
             "certificate_file": f"{keys}/{node.name}.pem",
             "key_file": f"{keys}/{node.name}.key",
@@ -79,8 +81,19 @@ async def venue(path, *, auth="open", limits=None, edition="0.6", relayed=False)
                 endpoint = nodes.processes[name].endpoint if name in nodes.processes else name
                 return StockClient(cleanup, endpoint, *metadata, tls=tls_of(certificate), **options)
 
+            async def is_level():
+                found = (await nodes.look()).nodes
+                return (
+                    len({found[name].applied_seq for name in nodes.log_names if name in found}) == 1
+                )
+
             view = await nodes.wait_whole()
+            await eventually(is_level)
             others = [name for name in nodes.processes if name != view.primary]
+            credentials = [bearer("root")] if auth == "token" else []
+            for name in others if edition == "0.6" else ():
+                own = "operator" if auth == "certificate" else ""
+                await until_it_forwards(client(name, *credentials, certificate=own), view.primary)
             yield SimpleNamespace(
                 nodes=nodes,
                 admin=admin,
@@ -92,6 +105,16 @@ async def venue(path, *, auth="open", limits=None, edition="0.6", relayed=False)
                 standby=next(name for name in nodes.data_names if name != view.primary),
                 arbiter=next(name for name in others if name not in nodes.log_names),
             )
+
+
+async def until_it_forwards(operator, primary):
+    """A node learns of the edition a moment after the primary."""
+
+    async def forwards():
+        with suppress(aio.AioRpcError):
+            return (await operator.ListMembers()).header.node == primary
+
+    await eventually(forwards)
 
 
 async def token_of(admin, name, **options):
@@ -119,6 +142,12 @@ async def test_a_forwarded_call_has_the_identity_and_the_refusals_of_a_direct_on
             answer = await alice.bid(name)
             assert answer.header.node == it.primary
             assert (await alice.GetOrder(cl_ord_id=name)).order.account == "alice"
+
+        # A follower leaves a key that it does not know to the primary, also in a read.
+        await failure(it.client("dr").GetInstrument(bearer(f"{token}x"), symbol="ABC"))
+        root = it.client(it.primary, bearer("root"))
+        event = await access_event(root, lambda event: event.action.endswith("GetInstrument"))
+        assert event.detail.startswith("INVALID_TOKEN")
 
         def refused_calls(client):
             own = bearer(token), ("x-request-id", "r7")
@@ -150,7 +179,6 @@ async def test_a_forwarded_call_has_the_identity_and_the_refusals_of_a_direct_on
             bob = it.client(endpoint, bearer(distant))
             log_index = (await bob.bid("far")).header.log_index
             await bob.channel.close()
-        root = it.client(it.primary, bearer("root"))
         event = await access_event(root, lambda event: event.log_index == log_index)
         assert (event.kind, event.member, event.address) == ("command", "bob", ELSEWHERE)
 
@@ -249,10 +277,21 @@ async def test_sessions_streams_and_editions(tmp_path):
         await session.write(OrderSessionRequest(commands=[{"submit": bid("early")}]))
         assert (await fault(session)).reason == "LOGON_EXPECTED"
 
+        operator = it.client("dr")
+        assert it.standby in (await operator.FenceNode(node=it.standby, reason="x")).register.fenced
+
+        async def is_book_forwarded():
+            with suppress(aio.AioRpcError):  # NODE_FENCED, at the moment of the change
+                return (await standby.GetOrderBook(symbol="ABC")).header.node == it.primary
+
+        await eventually(is_book_forwarded)
+        await operator.UnfenceNode(node=it.standby, reason="x")
+        await it.nodes.wait_whole()
+
         # The old primary lives on as a follower, and would go on with this stream.
         stream = arbiter.SubscribeExecutions()
         await stream.read()
-        moved = await it.client("dr").TransferPrimary(node=it.standby, reason="test")
+        moved = await operator.TransferPrimary(node=it.standby, reason="test")
         assert moved.register.primary == it.standby
         assert (await failure(stream)).code() is StatusCode.UNAVAILABLE
         assert (await it.client(it.primary, ALICE).bid("after")).header.node == it.standby
@@ -296,5 +335,5 @@ async def test_forwarded_calls_leave_a_primary_that_is_frozen_or_cut_off(tmp_pat
         refused = await fault(clients[0].SubmitOrder(order=bid("alone")))
         assert (refused.code, refused.reason) == ("UNAVAILABLE", "NOT_LEADER")
         assert "no leader" in refused.message
-        assert (await own.read()).heartbeat
-        assert not own.done()
+        while (await own.read()).header.age_ms < 3000:  # the stream that asked for this node stays
+            pass

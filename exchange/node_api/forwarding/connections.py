@@ -12,7 +12,8 @@ import grpc
 from grpc import ChannelConnectivity, aio
 
 from exchange.config.node_config import NodeConfig
-from exchange.node_api.forwarding.ports import Target
+from exchange.errors import OperatorFault
+from exchange.node_api.forwarding.ports import Target, is_local
 from exchange.rpc.access.tls.client_certificate import is_accepted_by
 from exchange.rpc.access.tls.served_certificates import read_pem
 from exchange.rpc.server_options import SEND_BYTES_MAX
@@ -20,6 +21,10 @@ from exchange.rpc.server_options import SEND_BYTES_MAX
 CONNECT_S = 1.0
 IDLE_S = 30.0
 """A channel without calls is closed after this long."""
+
+AVOID_S = 10.0
+AVOID_LAST_S = 0.25
+"""How long a server is passed over after a failed connection: if another can answer, and if not."""
 
 DEPOSED_S = 0.25
 """How long a former primary gets to answer its calls itself, as it does in a planned transfer."""
@@ -83,7 +88,8 @@ class Connections:
 
     def __init__(self, config: NodeConfig) -> None:
         self._config = config
-        self._pools: dict[tuple[str, bytes], list[Connection]] = {}
+        self._pools: dict[tuple[str, str, bytes], list[Connection]] = {}
+        self._avoided_until_s: dict[tuple[str, str], float] = {}
 
     @property
     def is_busy(self) -> bool:
@@ -92,12 +98,13 @@ class Connections:
 
     @contextmanager
     def to(self, target: Target) -> Iterator[Connection]:
-        """A connection with room for one more call. Raises OperatorFault for unreadable keys.
+        """A connection with room for one more call. Raises OperatorFault if TLS is unusable.
 
         gRPC would queue a call beyond the server's limit, and an order could then wait behind
         other clients' streams for ever.
         """
-        pool = self._pools.setdefault((target.endpoint, target.offer.certificate), [])
+        key = target.node, target.endpoint, target.offer.certificate
+        pool = self._pools.setdefault(key, [])
         found = next((one for one in pool if one.users < target.offer.connection_calls), None)
         if found is None:
             found = Connection(target, self._open(target))
@@ -110,8 +117,16 @@ class Connections:
             found.users -= 1
             found.used_at_s = time.monotonic()
 
+    def avoid(self, target: Target, *, has_alternative: bool) -> None:
+        """Do not try a server again for a while, unless it restarts and so has a new token."""
+        pause_s = AVOID_S if has_alternative else AVOID_LAST_S
+        self._avoided_until_s[target.endpoint, target.offer.token] = time.monotonic() + pause_s
+
+    def is_avoided(self, target: Target) -> bool:
+        return (target.endpoint, target.offer.token) in self._avoided_until_s
+
     async def discard(self, connection: Connection) -> None:
-        """Close a connection that failed, so that the next call tries at once with fresh keys."""
+        """Close a connection that is not in use. The next one reads this node's keys again."""
         for key, pool in self._pools.items():
             if connection in pool and not connection.users:
                 pool.remove(connection)
@@ -123,6 +138,8 @@ class Connections:
     async def review(self, primary: str) -> None:
         """Cancel the calls to nodes other than `primary`, and close idle channels."""
         now_s = time.monotonic()
+        avoided = self._avoided_until_s.items()
+        self._avoided_until_s = {key: until_s for key, until_s in avoided if until_s > now_s}
         for one in self._all():
             if one.node in {"", primary}:
                 one.leads_at_s = now_s
@@ -144,6 +161,8 @@ class Connections:
     def _open(self, target: Target) -> aio.Channel:
         address = f"dns:///{target.endpoint}"
         if not target.offer.certificate:
+            if not is_local(target.endpoint):
+                raise OperatorFault("it is on another host and has no TLS")
             return aio.insecure_channel(address, OPTIONS)
         credentials = grpc.ssl_channel_credentials(target.offer.certificate, *self._own_identity())
         return aio.secure_channel(address, credentials, OPTIONS)

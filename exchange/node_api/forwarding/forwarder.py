@@ -16,12 +16,13 @@ from grpc import StatusCode, aio
 
 from exchange.api.v1.runtime_service_pb2 import ForwardingOffer
 from exchange.config.node_config import NodeConfig
-from exchange.errors import ExchangeError, NotServing, OperatorFault, OutcomeUnknown
+from exchange.errors import ClientFault, ExchangeError, NotServing, OperatorFault, OutcomeUnknown
 from exchange.node_api.forwarding.connections import Connections
 from exchange.node_api.forwarding.ports import Peers, Target
 from exchange.node_api.forwarding.relay import Interrupted, Refused, metadata_for, relay
-from exchange.node_api.forwarding.router import Market, Router, is_local
-from exchange.rpc.access.auth import Metadata, bearer_token
+from exchange.node_api.forwarding.router import Market, Router
+from exchange.rpc.access.access_log import RequestOrigin
+from exchange.rpc.access.auth import Metadata, bearer_token, peer_address
 from exchange.rpc.access.call_limits.callers import CallLimiter
 from exchange.rpc.access.call_source import CallSource, metadata_of
 from exchange.rpc.access.credentials import NodeCredentials
@@ -83,9 +84,10 @@ class Forwarder:
         async def handle(request: Any, context: Context) -> bytes | None:
             if not (self._router.leads() or self._shutdown.begun):
                 metadata = metadata_of(context)
+                may_read = is_for_readers and not self._has_unknown_key(metadata)
                 try:
                     targets = await self._router.for_node_call(
-                        rpc, request, metadata, is_for_readers=is_for_readers
+                        rpc, request, metadata, is_for_readers=may_read
                     )
                 except ExchangeError as error:
                     await _refuse(context, _requests(request), error)
@@ -135,6 +137,11 @@ class Forwarder:
     async def close(self) -> None:
         await self._connections.close()
 
+    def _has_unknown_key(self, metadata: Metadata) -> bool:
+        """The key may be newer than this node's copy of the log, so the primary judges it."""
+        keys = self._credentials.keys
+        return keys.identities.handles(bearer_token(metadata)) and not keys.is_known(metadata)
+
     def _offer(self) -> ForwardingOffer:
         return ForwardingOffer(
             token=self._credentials.sources.token(),
@@ -165,7 +172,7 @@ class Forwarder:
         self._shutdown.enter()
         caller = None
         try:
-            source = self._credentials.sources.of(context)
+            source = self._source(rpc, context)
             caller = self._callers.enter(NOBODY, lambda: source.peer)
             echo_request_id(context, source.metadata)
             return await self._relay_to_first(rpc, targets, request, source, context)
@@ -180,6 +187,17 @@ class Forwarder:
                 self._callers.leave(caller)
             self._shutdown.leave()
 
+    def _source(self, rpc: Rpc, context: Context) -> CallSource:
+        try:
+            return self._credentials.sources.of(context)
+        except ClientFault as fault:
+            address = peer_address(context.peer())
+            origin = RequestOrigin(
+                self._credentials.access_log, NOBODY, address, rpc.method.full_name
+            )
+            origin.record("refusal", f"{fault.reason}: {fault.message}")
+            raise
+
     async def _relay_to_first(
         self,
         rpc: Rpc,
@@ -191,24 +209,25 @@ class Forwarder:
         """Only a server that has not been sent the call is passed over, so it runs at most once."""
         on_answer = partial(self._note_accepted, source.metadata)
         for target in targets:
+            if self._connections.is_avoided(target):
+                continue
             try:
-                if not (target.offer.certificate or is_local(target.endpoint)):
-                    raise OperatorFault("it is on another host and has no TLS")
                 with self._connections.to(target) as connection:
-                    if await connection.is_ready() and not self._shutdown.begun:
+                    is_ready = await connection.is_ready()
+                    if self._shutdown.begun:
+                        break
+                    if is_ready:
                         metadata = metadata_for(source, target.offer.token)
                         return await relay(
                             connection, rpc.method, request, metadata, context, on_answer=on_answer
                         )
+                await self._connections.discard(connection)
+                self._warn(target, "it is down, unreachable, or refuses this node's certificate")
             except Interrupted:
                 raise self._interruption(rpc, target) from None
             except OperatorFault as error:
                 self._warn(target, str(error))
-                continue
-            if self._shutdown.begun:
-                break
-            self._warn(target, "it is down, unreachable, or refuses this node's certificate")
-            await self._connections.discard(connection)
+            self._connections.avoid(target, has_alternative=target is not targets[-1])
         raise self._unreached(rpc)
 
     def _unreached(self, rpc: Rpc) -> ExchangeError:

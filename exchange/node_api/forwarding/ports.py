@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple, Protocol
 
 from exchange.api.v1.runtime_service_pb2 import ForwardingOffer
+from exchange.config.address import is_loopback, parse_address
 
 
 class Target(NamedTuple):
@@ -45,3 +46,8 @@ class Peers(Protocol):
 
     def publish(self, offer: ForwardingOffer) -> None:
         """Give this node's offer to the others, now and whenever one connects."""
+
+
+def is_local(endpoint: str) -> bool:
+    """Whether an endpoint can be reached only from its own host."""
+    return is_loopback(parse_address("endpoint", endpoint)[0])

@@ -7,6 +7,7 @@ server's stream, and that server deals with it as with a slow client of its own.
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from typing import Any
@@ -24,8 +25,15 @@ from exchange.rpc.translate.status import DETAILS_KEY
 NOT_COPIED = ("grpc-", ":", "user-agent", FORWARDED_KEY)
 """The beginnings of metadata keys that belong to one connection."""
 
-LOST = frozenset({StatusCode.UNAVAILABLE, StatusCode.CANCELLED, StatusCode.INTERNAL})
+LOST = {StatusCode.UNAVAILABLE, StatusCode.CANCELLED, StatusCode.INTERNAL, StatusCode.UNKNOWN}
 """How gRPC itself reports a broken connection."""
+
+LEGAL_KEY = re.compile(r"[0-9a-z_.-]+")
+ILLEGAL_IN_TEXT = re.compile(r"[^ -~]")
+"""gRPC receives these characters in metadata, but does not send them."""
+
+STEERING = "ClusterService"
+"""Its calls change the primary themselves, so such a change does not cancel them."""
 
 Pairs = Sequence[tuple[str, str | bytes]]
 
@@ -46,7 +54,11 @@ class Refused(Exception):
 
 def metadata_for(source: CallSource, token: str) -> Pairs:
     """The client's own metadata, and what the node states about that client."""
-    own = [pair for pair in source.metadata.items() if not pair[0].startswith(NOT_COPIED)]
+    own = [
+        (key, ILLEGAL_IN_TEXT.sub("?", value) if isinstance(value, str) else value)
+        for key, value in source.metadata.items()
+        if not key.startswith(NOT_COPIED) and LEGAL_KEY.fullmatch(key)
+    ]
     return own + source.statement(token)
 
 
@@ -64,7 +76,8 @@ async def relay(
     `on_answer` is called at the first response. Raises Refused, Interrupted or TimeoutError.
     """
     call = _start(connection.channel, method, request, metadata, context.time_remaining())
-    connection.calls[call] = method.server_streaming
+    if method.containing_service.name != STEERING:
+        connection.calls[call] = method.server_streaming
     sender = None
     try:
         if not method.server_streaming:
@@ -85,7 +98,7 @@ async def relay(
             raise
         raise Interrupted from None  # only the forwarded call was cancelled
     finally:
-        del connection.calls[call]
+        connection.calls.pop(call, None)
         call.cancel()
         if sender is not None:
             cancel_until_done(sender)

@@ -18,16 +18,15 @@ import asyncio
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from google.protobuf.message import DecodeError
 
-from exchange.api.v1.index import PER_SHARD_HOSTS
-from exchange.config.address import is_loopback, parse_address
-from exchange.errors import ClientFault, ExchangeError, NotLeader, NotServing
+from exchange.api.v1.options_pb2 import Rules
+from exchange.errors import ClientFault, ExchangeError, NotLeader, NotServing, WrongShard
 from exchange.files.hosts import this_host
 from exchange.model.venue.editions import default_of
-from exchange.node_api.forwarding.ports import Peers, ServiceCopy, Target
+from exchange.node_api.forwarding.ports import Peers, ServiceCopy, Target, is_local
 from exchange.rpc.access.auth import Metadata
 from exchange.rpc.access.call_source import FORWARDED_KEY
 from exchange.rpc.catalogue import DIRECT_KEY, Rpc
@@ -63,6 +62,7 @@ class Router:
         self._host = this_host()
         self._primary_forwards = False
         self._led_at_s = time.monotonic()
+        self._failover: asyncio.Task[None] | None = None
 
     def leads(self) -> bool:
         """Whether this node takes itself for the primary."""
@@ -108,17 +108,25 @@ class Router:
             return []
         if is_for_readers and self._can_read(rpc, request):
             return []
-        while (primary := self.primary()) is None:
-            if self.leads():
-                return []
-            if self.is_cut_off:
-                raise self.no_primary()
-            await asyncio.sleep(AWAIT_LEADER_S)
+        if self._fences_primary(rpc, request):
+            return []
+        if self.primary() is None:
+            if self._failover is None or self._failover.done():
+                self._failover = asyncio.create_task(self._await_failover(), name="failover")
+            await asyncio.shield(self._failover)
+        if self.leads():
+            return []
+        if (primary := self.primary()) is None:
+            raise self.no_primary()
         return [primary]
 
     def for_service_call(self, rpc: Rpc, metadata: Metadata) -> list[Target]:
         """The servers to try in turn, at least one. Raises the error that says where to call."""
-        if DIRECT_KEY in metadata or not self.forwards:
+        is_forwarded = self.forwards and DIRECT_KEY not in metadata
+        if home := self._home_shard(rpc):
+            places = {"shard": home.shard, "endpoints": ",".join(home.endpoints)}
+            raise home if is_forwarded else ClientFault("WRONG_ADDRESS", str(home), metadata=places)
+        if not is_forwarded:
             raise ClientFault("WRONG_ADDRESS", self._whereabouts(rpc), metadata=self._places(rpc))
         targets = [
             Target(copy.endpoint, copy.offer)
@@ -145,10 +153,25 @@ class Router:
             return NotServing("SERVICE_NOT_RUNNING", message)
         if self._market is None:
             return self.no_primary()
-        shards = self._market.core.directory.shards
-        if shards.own not in {"", shards.home} and rpc.host not in PER_SHARD_HOSTS:
-            return shards.wrong_shard()
         return NotServing("SERVICE_NOT_RUNNING", self._whereabouts(rpc))
+
+    def _home_shard(self, rpc: Rpc) -> WrongShard | None:
+        """The error that names the home shard, if this is another and the service covers all."""
+        if self._market is None or rpc.rules.shard != Rules.SPANNING:
+            return None
+        shards = self._market.core.directory.shards
+        return shards.wrong_shard() if shards.own not in {"", shards.home} else None
+
+    async def _await_failover(self) -> None:
+        """One task looks for all waiting calls, so that they do not slow a takeover down."""
+        while self.primary() is None and not (self.leads() or self.is_cut_off):  # noqa: ASYNC110
+            await asyncio.sleep(AWAIT_LEADER_S)
+
+    def _fences_primary(self, rpc: Rpc, request: object) -> bool:
+        """That must work without the primary's help, so any data node does it itself."""
+        if rpc.name != "FenceNode" or self._market is None or self._peers is None:
+            return False
+        return bool(_field(rpc, request, "node") == self._peers.leader().name)
 
     def _can_read(self, rpc: Rpc, request: object) -> bool:
         if self._market is None or not (rpc.rules.read or rpc.method.server_streaming):
@@ -156,10 +179,7 @@ class Router:
         core = self._market.core
         if core.role in {JOINING, *OUT_OF_SERVICE} or self.is_cut_off:
             return False
-        start_seq = 0
-        if "start_seq" in rpc.method.input_type.fields_by_name:
-            with suppress(DecodeError):  # the dispatcher refuses it
-                start_seq = rpc.request_class.FromString(request).start_seq
+        start_seq = _field(rpc, request, "start_seq")
         return not start_seq or core.first_seq <= start_seq <= core.last_seq + 1
 
     def _copies(self, rpc: Rpc) -> list[ServiceCopy]:
@@ -177,6 +197,9 @@ class Router:
         return f"{served}, which is not running here; start `exchange service run {rpc.host}`"
 
 
-def is_local(endpoint: str) -> bool:
-    """Whether an endpoint can be reached only from its own host."""
-    return is_loopback(parse_address("endpoint", endpoint)[0])
+def _field(rpc: Rpc, request: object, name: str) -> Any:
+    """A field of a serialized request; None if it has no such field or is malformed."""
+    if name in rpc.method.input_type.fields_by_name:
+        with suppress(DecodeError):  # the dispatcher refuses it
+            return getattr(rpc.request_class.FromString(request), name)
+    return None

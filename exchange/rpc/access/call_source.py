@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 import msgspec
 from grpc import aio
 
+from exchange.config.address import is_loopback
 from exchange.errors import ClientFault
 from exchange.rpc.access.auth import (
     CERTIFICATE_KEYS,
@@ -111,6 +112,8 @@ class CallSources:
         if not self.is_from_node(metadata):
             raise ClientFault("INVALID_PRINCIPAL", NOT_FROM_A_NODE)
         peer = str(metadata[FORWARDED_PEER_KEY])
+        if is_loopback(peer_address(peer)) and not is_loopback(str(metadata[PEER_KEY])):
+            peer = context.peer()  # the client is on that node's host, not on this one
         metadata = {**metadata, PEER_KEY: peer_address(peer)}
         return CallSource(metadata, self._certificate(metadata), peer, is_forwarded=True)
 

@@ -42,3 +42,9 @@ def test_a_certificate_counts_only_where_the_port_asks_for_one():
     assert lax.of(forwarded(lax.token())).auth_context == {}
     with pytest.raises(ClientFault, match="requires a client certificate"):
         strict.of(forwarded(strict.token(), CLIENT._replace(auth_context={})))
+
+
+def test_a_client_on_another_nodes_loopback_is_not_local():
+    sources = CallSources()
+    context = forwarded(sources.token(), CLIENT._replace(peer="ipv4:127.0.0.1:4000"))
+    assert sources.of(context).metadata[PEER_KEY] == "10.0.0.2"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 
 import pytest
 from grpc import aio
@@ -10,9 +11,13 @@ from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
 from exchange.api.v1.index import HOST_OF
 from exchange.api.v1.market_product_service_pb2 import DESCRIPTOR, SubscribeQuotesResponse
+from exchange.node_api.forwarding.relay import metadata_for
+from exchange.node_api.servicers.runtime.runtime_servicer import RuntimeServicer
 from exchange.rpc import heartbeats
+from exchange.rpc.access.call_source import CallSource
 from exchange.services.runtime.definition import Service
 from tests.service_rig import venue
+from tests.shard_rig import sharded
 from tests.stock_client import StockClient, fault, member
 from tests.waiting import eventually
 
@@ -64,6 +69,14 @@ async def test_an_older_edition_names_the_services_address(tmp_path):
         assert (refused.code, refused.reason) == ("UNIMPLEMENTED", "WRONG_ADDRESS")
         assert refused.metadata["endpoints"] == address
         assert address in refused.message
+
+
+async def test_another_shard_names_the_home_shard_for_a_service_that_covers_all(tmp_path):
+    async with sharded(tmp_path) as rig:
+        alice = StockClient(rig.cleanup, rig.shards["s2"].endpoint, ALICE)
+        for metadata, reason in ((), "WRONG_SHARD"), ([("lockstep-direct", "1")], "WRONG_ADDRESS"):
+            refused = await fault(alice.ListFills(*metadata))
+            assert (refused.reason, refused.metadata["endpoints"]) == (reason, rig.endpoint)
 
 
 @pytest.mark.parametrize(
@@ -140,3 +153,37 @@ async def test_a_reader_that_stalls_stops_the_stream_at_its_source(tmp_path):
         await client.bid("beside")
         stalled.cancel()
         await eventually(lambda: source.has_ended)
+
+
+async def test_metadata_that_grpc_cannot_send_is_forwarded_with_question_marks(tmp_path):
+    """GRPC's client refuses such text, so the forwarder is given it directly."""
+    async with venue(tmp_path, "orders") as rig:
+        source = CallSource(
+            {"lockstep-member": "Z\u00fcrich\t", "Odd Key": "1"}, {}, "ipv4:[::1]:1"
+        )
+        token = rig.host.shared.link.forwarding_offers["orders"]().token
+        port = rig.context("orders").endpoints["grpc"]
+        refused = await fault(
+            StockClient(rig.cleanup, port, *metadata_for(source, token)).ListFills()
+        )
+        assert refused.message.startswith("lockstep-member: a name is")
+
+
+async def test_a_copy_that_cannot_be_reached_is_passed_over(tmp_path, monkeypatch):
+    async with venue(tmp_path, "orders") as rig:
+        await rig.host.shared.link.report()
+        with socket.create_server(("127.0.0.1", 0)) as silent:  # accepts, and never answers
+            silent.setblocking(False)
+            real = RuntimeServicer.copies
+
+            def copies(self, name):
+                (copy,) = real(self, name)
+                return [copy._replace(endpoint=f"127.0.0.1:{silent.getsockname()[1]}"), copy]
+
+            monkeypatch.setattr(RuntimeServicer, "copies", copies)
+            alice = StockClient(rig.cleanup, rig.endpoint, ALICE)
+            for _ in range(3):
+                assert not (await alice.ListFills()).fills
+            silent.accept()[0].close()
+            with pytest.raises(BlockingIOError):
+                silent.accept()
