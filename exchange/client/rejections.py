@@ -1,7 +1,7 @@
 """Explain a rejected order with the figures behind it.
 
-The server gives an instrument's tick, lot and limits and, from rules version 10, the figures of
-funds and margin. What it leaves out, such as an account's limits, is read afterwards, from the
+The server gives an instrument's tick, lot and limits, from rules version 10 the figures of funds
+and margin, and from version 13 an account's limits. What it leaves out is read afterwards, from the
 instrument and the account as they are then.
 """
 

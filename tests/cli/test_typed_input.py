@@ -105,11 +105,13 @@ def test_displayed_units_in_every_command(typed, exctl, monkeypatch):
     typed("limits set mm2 mm2 --max-order-qty 5 --max-position 7")
     for symbol in ("ABC", "BTC-USD"):
         typed(f"order submit --member mm2 {symbol} buy 5 1")
-        assert (
-            "account's maximum of 5"
-            in typed(f"order submit --member mm2 {symbol} buy 6 1", 1).stderr
-        )
-        assert "limit of 7" in typed(f"order submit --member mm2 {symbol} buy 3 1", 1).stderr
+        for qty, figures in (
+            (6, f"the account's maximum is 5 {symbol}, the order is for 6"),
+            (3, f"the limit is 7 {symbol}, position and orders come to 8"),
+        ):
+            refused = typed(f"order submit --member mm2 {symbol} buy {qty} 1", 1)
+            assert refused.stderr.count(figures) == 1
+            assert figures not in refused.stdout
     refused = typed("order submit --member mm1 BTC-USD sell 3 1 --tif ioc", 1)
     assert "price protection" in refused.stderr
     assert "reference" in typed("band prices BTC-USD").stdout

@@ -1,8 +1,8 @@
 """An instrument's tick, lot and size limits, worded for the text of a rejection.
 
-The engine writes the figures that depend on its state, such as funds and price bands, into the
-event. These come from reference data, so the codecs append them, and the Python client does where
-the server has not.
+The engine writes the figures that depend on its state, such as funds, price bands and an account's
+limits, into the event. These come from reference data, so the codecs append them, and the Python
+client does where the server has not.
 
 A figure is in displayed units. Its integer in the gRPC API follows in brackets, which
 `without_wire_units` removes for users who never see those integers.
@@ -25,7 +25,7 @@ SYMBOL = "{symbol}"
 """Stands for the symbol, so that instruments with equal limits share their texts."""
 
 # Released clients take ": " to mean that the figures are complete. After "; " they still look up
-# the account's limit, which only the engine knows.
+# the account's limit, which the engine gives only from rules version 13.
 _TEMPLATES: dict[int, str] = {
     R.PRICE_NOT_A_TICK_MULTIPLE: ": {any_tick}",
     R.INVALID_STOP_PRICE: ": the tick is {any_tick}",
@@ -41,6 +41,18 @@ _TEMPLATES: dict[int, str] = {
     R.ABOVE_MAX_ORDER_QTY: "; the instrument's maximum is {max_qty}",
     R.ABOVE_MAX_ORDER_NOTIONAL: "; the instrument's maximum is {max_value}",
 }
+_ENGINE_LIMITS = frozenset(
+    {
+        R.REDUCE_ONLY_WOULD_INCREASE,
+        R.BELOW_MIN_BLOCK_QTY,
+        R.ORDER_RATE_EXCEEDED,
+        R.POSITION_LIMIT_EXCEEDED,
+        R.MARKET_IMPACT_TOO_LARGE,
+        R.CONCENTRATION_EXCEEDED,
+        R.DAY_TRADE_LIMIT_REACHED,
+        R.LIMIT_REACHED,
+    }
+)
 _WIRE_UNITS = re.compile(r" \(on the wire[^)]*\)")
 
 
@@ -122,8 +134,8 @@ def without_wire_units(text: str) -> str:
 
 
 def without_limit(text: str, reason: int) -> str:
-    """The text of a rejection without what `limit_text` has added."""
-    return TEXT[R(reason)] if reason in _TEMPLATES else text
+    """The text of a rejection without the limit that `limit_text` or the engine has added."""
+    return TEXT[R(reason)] if reason in _TEMPLATES or reason in _ENGINE_LIMITS else text
 
 
 def _price_unit(limits: OrderLimits) -> str:

@@ -138,8 +138,11 @@ class AccountLimits(msgspec.Struct, frozen=True, gc=False):
 
     def is_order_too_large(self, qty: int, qty_decimals: int) -> bool:
         """Whether an order of `qty` base units exceeds `max_order_qty`."""
-        most = self._base_units(self.max_order_qty, qty_decimals, AccountFlag.DISPLAY_ORDER_QTY)
-        return bool(self.max_order_qty) and qty > most
+        return bool(self.max_order_qty) and qty > self.order_qty_limit(qty_decimals)
+
+    def order_qty_limit(self, qty_decimals: int) -> int:
+        """`max_order_qty` in base units."""
+        return self._base_units(self.max_order_qty, qty_decimals, AccountFlag.DISPLAY_ORDER_QTY)
 
     def is_position_too_large(self, qty: int, qty_decimals: int) -> bool:
         """Whether a position of `qty` base units exceeds `max_position`."""

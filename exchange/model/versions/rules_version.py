@@ -94,7 +94,9 @@ RULES_13: Final = _add(
     "0.6.0",
     snapshot=7,
     first_kind=160,
-    changes="Allows edition 0.6. The market rules are those of version 12.",
+    changes="Allows edition 0.6. A rejection for an account's limit, the order rate, a dark block "
+    "or a reduce-only order's size gives the figures. Orders are accepted and matched as in "
+    "version 12.",
 )
 NEWEST_RULES: Final = max(RULES_VERSIONS)
 

@@ -9,6 +9,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.api.v1.common_pb2 import OrderTerms
 from exchange.api.v1.order_service_pb2_grpc import OrderServiceStub
 from exchange.client import AsyncClient, Quote, instrument, new_order
+from exchange.client.messages import AccountLimits
 from exchange.client.rejections import explain_rejection
 from exchange.model.reject import TEXT
 from exchange.node_api.session.codec_choice import BUILT_CODECS, build_codec
@@ -141,3 +142,15 @@ async def test_the_client_explains_alike_with_and_without_the_servers_figures(ve
     assert explained[0] == "price must be a multiple of the tick size: 0.01 USD at this price"
     assert explained[3] == "order_qty must be a multiple of the lot size: 0.00001 ETH-USD"
     assert explained[6] == "quantity 51 is above the instrument's maximum of 50 ETH-USD"
+
+
+async def test_an_accounts_limit_is_explained_once_under_new_and_older_rules(ops, alice):
+    limits = AccountLimits(max_order_qty_display="2.5")
+    await ops.set_account_limits("alice", "alice", limits)
+    report = (await alice.submit_order("ETH-USD", "buy", 3 * COIN, 9 * DOLLAR)).reports[0]
+
+    assert figures(report) == ": the account's maximum is 2.5 ETH-USD, the order is for 3"
+    assert await explain_rejection(alice, report) == report.text
+    report.text = TEXT[report.reject_reason] + MAX_QTY  # as under rules version 12
+    explained = await explain_rejection(alice, report)
+    assert explained == "quantity 3 is above the account's maximum of 2.5 ETH-USD"

@@ -19,8 +19,9 @@ from exchange.engine.reference.orders.reduce_only import (
     reducible,
 )
 from exchange.engine.reference.orders.stops import STOPS, TRAILING
-from exchange.engine.reference.orders.terms_validation import is_excluded, refuse_dark
+from exchange.engine.reference.orders.terms_validation import is_excluded, refuse_dark_request
 from exchange.engine.reference.orders.validation import PRICED, is_notional_too_large, valued_at
+from exchange.engine.reference.risk.order_checks.limit_details import note_reducible
 from exchange.engine.reference.risk.order_checks.pre_trade import (
     is_outside_collar,
     is_over_account_notional,
@@ -89,7 +90,7 @@ def refuse_conversion(state: State, order: Order, new: NewOrder, terms: OrderTer
         or (listing.perpetual and tif == TimeInForce.AT_THE_CLOSE)
     ):
         return R.INVALID_COMBINATION
-    return refuse_dark(listing, new)
+    return refuse_dark_request(state, listing, new)
 
 
 def _refuse_type(order: Order, new: NewOrder, terms: OrderTerms) -> int:
@@ -114,6 +115,7 @@ def refuse_converted_size(state: State, order: Order, new: NewOrder, terms: Orde
     ):
         room = reducible(state, order.account_id, order.instrument_id, order.side)
         if new.order_qty - order.cum_qty > room:
+            note_reducible(state, listing, room, new.order_qty - order.cum_qty)
             return R.REDUCE_ONLY_WOULD_INCREASE
     case = (state, listing, new, terms)
     if new.order_qty > listing.instrument.max_order_qty or is_over_account_qty(*case):

@@ -10,6 +10,7 @@ from exchange.engine.reference.risk.account_value.valuation import (
     open_quantities,
     position_for_side,
 )
+from exchange.engine.reference.risk.order_checks.limit_details import note_engine_maximum
 from exchange.engine.reference.risk.prices.marks import last_or_reference_price
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
@@ -57,7 +58,7 @@ def refuse_entry(state: State, listing: Listing, order: NewOrder, terms: OrderTe
     shared = other.leaves_qty if other and other.side == order.side else 0
     if _is_unmarked_short(state, listing, order, qty - shared):
         return R.SHORT_SALE_NOT_MARKED
-    return refuse_large(state, listing, order, qty) if qty > QTY_MAX else 0
+    return _refuse_large_request(state, listing, order, qty) if qty > QTY_MAX else 0
 
 
 def refuse_reentry(state: State, listing: Listing, order: Order, order_qty: int, price: int) -> int:
@@ -73,7 +74,17 @@ def refuse_reentry(state: State, listing: Listing, order: Order, order_qty: int,
         return R.BELOW_MIN_ORDER_NOTIONAL
     if not order.is_suspended and _is_unmarked_short(state, listing, order, more):
         return R.SHORT_SALE_NOT_MARKED
-    return refuse_large(state, listing, order, more) if more > 0 and order_qty > QTY_MAX else 0
+    is_large = more > 0 and order_qty > QTY_MAX
+    return _refuse_large_request(state, listing, order, more) if is_large else 0
+
+
+def _refuse_large_request(
+    state: State, listing: Listing, order: NewOrder | Order, more: int
+) -> int:
+    reason = refuse_large(state, listing, order, more)
+    if reason:
+        note_engine_maximum(state, listing, reason)
+    return reason
 
 
 def refuse_large(state: State, listing: Listing, order: NewOrder | Order, more: int) -> int:

@@ -18,6 +18,7 @@ from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.perpetuals.order_checks import Ticket, refuse_ticket
 from exchange.engine.reference.risk.account_limits.order_rate import is_rate_exceeded
 from exchange.engine.reference.risk.kill_switches.runaway_counters import count_rejection
+from exchange.engine.reference.risk.order_checks.limit_details import rate_detail
 from exchange.engine.reference.risk.order_checks.rejection_details import risk_rejection_detail
 from exchange.engine.reference.state import State
 from exchange.model.command import CommandKind, ListedOrder, NewOrder, NewOrderList
@@ -117,7 +118,8 @@ def _register_all(state: State, legs: list[_Leg], orders: list[Order]) -> _Fault
         if verdict.reason:
             return _Fault(number, verdict.reason, verdict.detail)
         if is_rate_exceeded(state, command.account_id, origin.session_id, number + 1):
-            return _Fault(number, R.ORDER_RATE_EXCEEDED)
+            detail = rate_detail(state, command.account_id, number + 1)
+            return _Fault(number, R.ORDER_RATE_EXCEEDED, detail)
         orders.append(register(state, verdict, terms, origin))
         state.open_orders.add(orders[0])
     reason = _refuse_pair(state, orders[0], orders[1])

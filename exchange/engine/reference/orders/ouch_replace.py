@@ -18,6 +18,7 @@ from exchange.model.command import ReplaceOrder
 from exchange.model.enums import CancelReason
 from exchange.model.reject import RejectReason as R
 from exchange.model.venue.editions import NASDAQ_REPLACE_EDITIONS
+from exchange.model.versions.rules_version import RULES_13
 
 _TOKEN_MAX = 14
 _INVALID_DETAILS = frozenset(
@@ -64,6 +65,8 @@ def reject_replace(
         is_gone = missed in {R.UNKNOWN_ORDER, R.TOO_LATE}
         reject_request(state, out, command, origin, (missed, order), uses_id=not is_gone)
     elif state.knows_id(*key_of(command)):
+        if state.rules_version >= RULES_13:
+            state.perpetuals.refusal = ""  # it belongs to the other reason
         reject_request(state, out, command, origin, (R.DUPLICATE_CL_ORD_ID, order))
     elif reason in _INVALID_DETAILS:
         state.perpetuals.refusal = ""  # no rejection reports this detail

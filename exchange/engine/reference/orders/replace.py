@@ -69,6 +69,11 @@ from exchange.engine.reference.orders.validation import (
 from exchange.engine.reference.origin import Origin
 from exchange.engine.reference.perpetuals.order_checks import Ticket, refuse_ticket
 from exchange.engine.reference.risk.account_limits.order_rate import is_rate_exceeded, take_token
+from exchange.engine.reference.risk.order_checks.limit_details import (
+    note_min_block,
+    note_rate,
+    note_reducible,
+)
 from exchange.engine.reference.risk.order_checks.pre_trade import ReplaceTarget, refuse_replace
 from exchange.engine.reference.risk.order_checks.price_protection import order_protection
 from exchange.engine.reference.risk.order_checks.static_band_and_collar import breaks_static_band
@@ -315,8 +320,10 @@ def _refuse_unchanged(state: State, change: Change, session_id: int) -> int:
         return NOT_REFUSED
     if not isinstance(change, _Requeue):
         return NOT_REFUSED if _ends_following(state, change) else R.NOTHING_TO_REPLACE
-    is_too_fast = is_rate_exceeded(state, order.account_id, session_id)
-    return R.ORDER_RATE_EXCEEDED if is_too_fast else NOT_REFUSED
+    if not is_rate_exceeded(state, order.account_id, session_id):
+        return NOT_REFUSED
+    note_rate(state, order.account_id)
+    return R.ORDER_RATE_EXCEEDED
 
 
 def _refuse_by_mark(state: State, listing: Listing, change: Change) -> int:
@@ -357,6 +364,7 @@ def _refuse_risk(state: State, listing: Listing, change: Change) -> int:
     if order_qty > order.order_qty and order_qty > instrument.max_order_qty:
         return R.ABOVE_MAX_ORDER_QTY
     if is_below_block(listing, order, order_qty):
+        note_min_block(state, listing, order_qty)
         return R.BELOW_MIN_BLOCK_QTY
     value_price = valued_at(listing, order.side, price, change.terms.stop_price)
     former_price = valued_at(listing, order.side, order.price, order.terms.stop_price)
@@ -372,6 +380,7 @@ def _refuse_risk(state: State, listing: Listing, change: Change) -> int:
     if order.flags & _REDUCE_ONLY and order_qty > order.order_qty and not order.is_suspended:
         room = reducible(state, order.account_id, order.instrument_id, order.side)
         if order_qty - order.cum_qty > room:
+            note_reducible(state, listing, room, order_qty - order.cum_qty)
             return R.REDUCE_ONLY_WOULD_INCREASE
     return NOT_REFUSED
 

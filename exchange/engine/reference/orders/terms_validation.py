@@ -27,6 +27,7 @@ from exchange.engine.reference.orders.reduce_only import (
     reducible,
 )
 from exchange.engine.reference.orders.stops import STOPS, TRAILING, first_stop_price
+from exchange.engine.reference.risk.order_checks.limit_details import note_min_block, note_reducible
 from exchange.engine.reference.risk.order_checks.order_holds import is_held
 from exchange.engine.reference.state import Listing, State
 from exchange.model.command import NewOrder
@@ -112,7 +113,7 @@ def refuse_terms(state: State, listing: Listing, order: NewOrder, terms: OrderTe
     for fails, refusal in _TERMS_LADDER:
         if fails(ticket):
             return refusal
-    return refuse_dark(listing, order)
+    return refuse_dark_request(state, listing, order)
 
 
 def needs_terms_ladder(order: NewOrder, terms: OrderTerms) -> bool:
@@ -267,7 +268,11 @@ def _would_increase(t: Ticket) -> bool:
     if is_exit and not t.listing.instrument.base_asset:
         return False  # its entry has yet to open the position
     room = reducible(t.state, order.account_id, order.instrument_id, order.side)
-    return not room if is_sized_at_release(t.listing, order, t.terms) else order.order_qty > room
+    needed = 1 if is_sized_at_release(t.listing, order, t.terms) else order.order_qty
+    if needed <= room:
+        return False
+    note_reducible(t.state, t.listing, room, order.order_qty)
+    return True
 
 
 def _trigger_is_invalid(t: Ticket) -> bool:
@@ -317,6 +322,14 @@ _TERMS_LADDER: tuple[tuple[Callable[[Ticket], bool], R], ...] = (
 
 _IMMEDIATE = frozenset({TimeInForce.IOC.value, TimeInForce.FOK.value})
 _NOT_REFUSED = 0
+
+
+def refuse_dark_request(state: State, listing: Listing, order: NewOrder) -> int:
+    """As `refuse_dark`, and set the rejection's detail."""
+    reason = refuse_dark(listing, order)
+    if reason == R.BELOW_MIN_BLOCK_QTY:
+        note_min_block(state, listing, order.order_qty)
+    return reason
 
 
 def refuse_dark(listing: Listing, order: NewOrder) -> int:

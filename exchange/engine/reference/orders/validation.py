@@ -30,6 +30,7 @@ from exchange.engine.reference.orders.terms_validation import (
 )
 from exchange.engine.reference.perpetuals.order_checks import refuse_perpetual_order
 from exchange.engine.reference.risk.account_limits.order_rate import is_rate_exceeded
+from exchange.engine.reference.risk.order_checks.limit_details import note_rate
 from exchange.engine.reference.risk.order_checks.pre_trade import (
     is_order_restricted,
     is_outside_collar,
@@ -132,6 +133,7 @@ def _refuse_risk(
     state: State, listing: Listing, order: NewOrder, terms: OrderTerms, session_id: int
 ) -> int:
     if is_rate_exceeded(state, order.account_id, session_id):
+        note_rate(state, order.account_id)
         return R.ORDER_RATE_EXCEEDED
     terms = first_terms(listing, order.ord_type, order.side, terms)
     if is_sized_at_release(listing, order, terms):

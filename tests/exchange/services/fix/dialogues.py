@@ -95,7 +95,7 @@ async def refusals(fix, trade, admin):
             (f"{BUY}|38=1|44=100|15=EUR", 11, "USD"),
             (f"{BUY}|38=1|44=100|388=0", 11, "DiscretionInst"),
             (f"{BUY}|38=1|44=100|59=6|432=20991340", 99, "20991340"),
-            (f"{BUY}|38=1|44=100|18=E", 99, "reduce"),
+            (f"{BUY}|38=1|44=100|18=E", 99, "can be reduced, the order has 1 to fill"),
         ]
     ):
         answer = await fix.ask(f"35=D|11=@r{number}|{terms}", f"150=8|39=8|103={code}|37=NONE")

@@ -8,9 +8,20 @@ from urllib.parse import urlsplit
 import aiohttp
 import pytest
 
-from exchange.client.messages import MemberLimits
+from exchange.client.messages import AccountLimits, MemberLimits
 from exchange.services.web.http import listener
 from tests.web_rig import web_venue
+
+
+async def test_an_accounts_limit_is_given_once(rig, alice):
+    await rig.admin.set_account_limits("alice", "alice", AccountLimits(max_order_qty=5))
+
+    problem = await alice.order(side="BUY", quantity=6, price=99, status=422)
+
+    assert problem["detail"] == (
+        "order_qty is above the account's or instrument's maximum: "
+        "the account's maximum is 5 ABC, the order is for 6"
+    )
 
 
 async def test_a_bad_order_is_refused_with_its_cause(alice):

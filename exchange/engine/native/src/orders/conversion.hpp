@@ -67,7 +67,7 @@ inline Reason refuse_new_type(const Order* o, const NewOrder& c, const OrderTerm
   if (is_excluded(c, t) || (c.flags & OrderFlag::QUOTE_ && !rests) ||
       (l.perpetual && c.time_in_force == TimeInForce::AT_THE_CLOSE_))
     return R::INVALID_COMBINATION_;
-  return refuse_dark(l, c);
+  return refuse_dark(s, l, c);
 }
 
 // R8.6 and R8.7 for the whole order, which may now trade where it could not before.
@@ -75,16 +75,20 @@ inline Reason refuse_new_type(const Order* o, const NewOrder& c, const OrderTerm
                                                                  const OrderTerms& t) {
   Listing& l = s.at(o);
   if (is_sized_at_release(l, c, t)) return 0;
-  if (c.flags & OrderFlag::REDUCE_ONLY_ && !o->is_suspended() && !awaits_position(s, c, t) &&
-      c.order_qty - o->cum_qty > room_to_reduce(s, c.account_id, c.instrument_id, c.side))
-    return R::REDUCE_ONLY_WOULD_INCREASE_;
+  if (c.flags & OrderFlag::REDUCE_ONLY_ && !o->is_suspended() && !awaits_position(s, c, t)) {
+    i128 room = room_to_reduce(s, c.account_id, c.instrument_id, c.side);
+    if (c.order_qty - o->cum_qty > room) return above_reducible(s, l, room, c.order_qty - o->cum_qty);
+  }
   const AccountLimits* limits = limits_of(s, c.account_id);
-  if (c.order_qty > l.instrument.max_order_qty || (limits && is_order_too_large(*limits, l, c.order_qty)))
-    return R::ABOVE_MAX_ORDER_QTY_;
-  if (is_notional_too_large(l, valued_at(l, c.side, c.price, t.stop_price), c.order_qty) ||
-      (limits && limits->max_order_notional &&
-       product(i128{order_protection(s, l, c, t).worst} * c.order_qty, l.scale64) > Int256(limits->max_order_notional)))
+  if (c.order_qty > l.instrument.max_order_qty) return R::ABOVE_MAX_ORDER_QTY_;
+  if (limits && is_order_too_large(*limits, l, c.order_qty)) return above_account_qty(s, l, *limits, c.order_qty);
+  if (is_notional_too_large(l, valued_at(l, c.side, c.price, t.stop_price), c.order_qty))
     return R::ABOVE_MAX_ORDER_NOTIONAL_;
+  if (limits && limits->max_order_notional) {
+    int64_t worst = order_protection(s, l, c, t).worst;
+    if (product(i128{worst} * c.order_qty, l.scale64) > Int256(limits->max_order_notional))
+      return above_account_value(s, l, *limits, worst, c.order_qty);
+  }
   if (c.price && !l.band().holds(c.price)) return out_of_static_band(s, l, c.price);
   bool meets_book = !c.price && !t.stop_price && l.phase == Phase::CONTINUOUS_;
   int64_t price = meets_book ? l.book.opposite(c.side).best_price() : c.price;

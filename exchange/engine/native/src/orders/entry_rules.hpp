@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "risk/account_value/valuation.hpp"
+#include "risk/order_checks/limit_details.hpp"
 
 namespace lockstep {
 
@@ -23,6 +24,12 @@ Reason refuse_large(State& s, const Listing& l, const AnyOrder& o, int64_t more)
   const Line& line = s.line(o.account_id, l.id());
   i128 worst = o.side == Side::BUY_ ? line.buy_qty + line.qty : line.sell_qty - line.qty;
   return worst + more > kPositionMax ? R::POSITION_LIMIT_EXCEEDED_ : 0;
+}
+
+template <class AnyOrder>
+Reason refuse_large_request(State& s, const Listing& l, const AnyOrder& o, int64_t more) {
+  Reason reason = refuse_large(s, l, o, more);
+  return reason ? above_engine_maximum(s, l, reason) : 0;
 }
 
 template <class AnyOrder>
@@ -74,7 +81,7 @@ inline Reason refuse_exit(State& s, const NewOrder& o, const OrderTerms& t, cons
   if (is_too_small(l, o, t, o.price, o.order_qty)) return R::BELOW_MIN_ORDER_NOTIONAL_;
   int64_t shared = other && other->side == o.side ? other->leaves_qty : 0;
   if (is_unmarked_short(s, l, o, o.order_qty - shared)) return R::SHORT_SALE_NOT_MARKED_;
-  return o.order_qty > kQtyMax ? refuse_large(s, l, o, o.order_qty) : 0;
+  return o.order_qty > kQtyMax ? refuse_large_request(s, l, o, o.order_qty) : 0;
 }
 
 [[gnu::noinline]] inline Reason refuse_reentry(State& s, Listing& l, const Order& o, int64_t order_qty, int64_t price) {
@@ -86,7 +93,7 @@ inline Reason refuse_exit(State& s, const NewOrder& o, const OrderTerms& t, cons
   if (price != o.price && price % tick_at(l.instrument, price)) return R::PRICE_NOT_A_TICK_MULTIPLE_;
   if (order_qty > o.cum_qty && is_too_small(l, o, o.terms(), price, order_qty)) return R::BELOW_MIN_ORDER_NOTIONAL_;
   if (!o.is_suspended() && is_unmarked_short(s, l, o, more)) return R::SHORT_SALE_NOT_MARKED_;
-  return more > 0 && order_qty > kQtyMax ? refuse_large(s, l, o, more) : 0;
+  return more > 0 && order_qty > kQtyMax ? refuse_large_request(s, l, o, more) : 0;
 }
 
 }  // namespace lockstep

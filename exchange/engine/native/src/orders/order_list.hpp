@@ -72,7 +72,7 @@ inline Fault register_all(State& s, const Legs& legs, std::vector<Order*>& order
     OrderVerdict verdict = judge_order(s, c, terms, origin, 0);
     if (verdict.reason) return {number, verdict.reason, risk_rejection_detail(s, verdict.reason)};
     if (is_rate_exceeded(s, c.member_id, c.account_id, origin.session_id, number + 1))
-      return {number, R::ORDER_RATE_EXCEEDED_};
+      return {number, R::ORDER_RATE_EXCEEDED_, rate_detail(s, c.account_id, number + 1)};
     Listing& l = s.at(c.instrument_id);
     Order* o = orders.emplace_back(accept(s, l, verdict.sized, origin.session_id));
     if (has_terms(terms)) take_terms(s, l, o, terms);

@@ -47,6 +47,7 @@ inline bool is_ouch_replace(const State& s, const ReplaceOrder& c) {
       reason = missed;
       is_gone = missed == R::UNKNOWN_ORDER_ || missed == R::TOO_LATE_;
     } else if (origin.known) {
+      if (s.rules_version >= kRules13) s.perpetuals.refusal.clear();  // it belongs to the other reason
       reason = R::DUPLICATE_CL_ORD_ID_;
     } else if (is_invalid_detail(reason)) {
       s.perpetuals.refusal.clear();  // no rejection reports this detail

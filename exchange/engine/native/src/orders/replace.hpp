@@ -63,7 +63,7 @@ inline Reason refuse_worse(State& s, Listing& l, const Replacement& r) {
   if (r.order_qty != o->order_qty && r.order_qty < i.min_order_qty) return R::BELOW_MIN_ORDER_QTY_;
   if (r.order_qty > o->order_qty && r.order_qty > i.max_order_qty) return R::ABOVE_MAX_ORDER_QTY_;
   if (o->in_dark_book() && r.order_qty != o->order_qty && r.order_qty < l.dark.rules.min_block_qty)
-    return R::BELOW_MIN_BLOCK_QTY_;
+    return below_min_block(s, l, r.order_qty);
   i128 value_price = valued_at(l, o->side, r.price, r.terms.stop_price);
   i128 former_price = valued_at(l, o->side, o->price, o->terms().stop_price);
   bool rises = value_price * r.order_qty > former_price * o->order_qty;
@@ -73,9 +73,10 @@ inline Reason refuse_worse(State& s, Listing& l, const Replacement& r) {
   if (!o->in_dark_book() && is_level_full(l, o->side, r.price, more)) return R::LIMIT_REACHED_;
   bool comes_in = r.price != o->price || r.order_qty > o->order_qty;
   if (r.price && comes_in && !l.band().holds(r.price)) return out_of_static_band(s, l, r.price);
-  if ((o->flags & OrderFlag::REDUCE_ONLY_) && r.order_qty > o->order_qty && !o->is_suspended() &&
-      r.order_qty - o->cum_qty > room_to_reduce(s, o->account_id, o->instrument_id, o->side))
-    return R::REDUCE_ONLY_WOULD_INCREASE_;
+  if ((o->flags & OrderFlag::REDUCE_ONLY_) && r.order_qty > o->order_qty && !o->is_suspended()) {
+    i128 room = room_to_reduce(s, o->account_id, o->instrument_id, o->side);
+    if (r.order_qty - o->cum_qty > room) return above_reducible(s, l, room, r.order_qty - o->cum_qty);
+  }
   return 0;
 }
 inline bool replaced_would_take(const State& s, Listing& l, const Replacement& r) {
@@ -119,7 +120,7 @@ inline Reason refuse_change(State& s, Listing& l, const Replacement& r, const Or
   if (r.keeps_terms() && r.order_qty == r.order->order_qty) {
     if (!r.requeues && !ends_following(s, r)) return R::NOTHING_TO_REPLACE_;
     if (r.requeues && is_rate_exceeded(s, r.order->member_id, r.order->account_id, origin.session_id))
-      return R::ORDER_RATE_EXCEEDED_;
+      return above_order_rate(s, r.order->account_id);
   }
   if (origin.known) return R::DUPLICATE_CL_ORD_ID_;
   return replaced_would_take(s, l, r) ? R::POST_ONLY_WOULD_TAKE_ : 0;

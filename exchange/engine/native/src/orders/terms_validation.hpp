@@ -3,6 +3,7 @@
 
 #include "orders/position_sides.hpp"
 #include "orders/stops.hpp"
+#include "risk/order_checks/limit_details.hpp"
 
 namespace lockstep {
 
@@ -87,11 +88,11 @@ inline bool is_excluded(const NewOrder& o, const OrderTerms& t) {
   return false;
 }
 
-inline Reason refuse_dark(const Listing& l, const NewOrder& o) {
+inline Reason refuse_dark(State& s, const Listing& l, const NewOrder& o) {
   if (!(o.flags & OrderFlag::DARK_BOOK_)) return 0;
   const DarkRules& rules = l.dark.rules;
   if (!rules.is_open) return R::DARK_BOOK_NOT_OPEN_;
-  if (o.order_qty < rules.min_block_qty) return R::BELOW_MIN_BLOCK_QTY_;
+  if (o.order_qty < rules.min_block_qty) return below_min_block(s, l, o.order_qty);
   bool immediate = o.time_in_force == TimeInForce::IOC_ || o.time_in_force == TimeInForce::FOK_;
   return immediate && !rules.is_continuous ? R::DARK_BOOK_NOT_CONTINUOUS_ : 0;
 }
@@ -151,13 +152,15 @@ inline Reason refuse_terms(State& s, Listing& l, const NewOrder& o, const OrderT
   }
   // The entry of an exit has yet to open the position.
   bool awaits_entry = !t.parent_cl_ord_id.empty() && s.rules_version >= kRules10 && !l.is_pair;
-  if ((o.flags & OrderFlag::REDUCE_ONLY_) && !awaits_entry && !awaits_position(s, o, t) &&
-      (is_sized_at_release(l, o, t) ? 1 : o.order_qty) > room_to_reduce(s, o.account_id, o.instrument_id, o.side))
-    return R::REDUCE_ONLY_WOULD_INCREASE_;
+  if ((o.flags & OrderFlag::REDUCE_ONLY_) && !awaits_entry && !awaits_position(s, o, t)) {
+    i128 room = room_to_reduce(s, o.account_id, o.instrument_id, o.side);
+    int64_t needed = is_sized_at_release(l, o, t) ? 1 : o.order_qty;
+    if (needed > room) return above_reducible(s, l, room, o.order_qty);
+  }
   const Line* held = s.account(o.account_id)->find(o.instrument_id);
   if (held && held->contingent >= kContingentMax && !immediate && is_contingent(type, o.flags, t))
     return R::TOO_MANY_CONTINGENT_ORDERS_;
-  return refuse_dark(l, o);
+  return refuse_dark(s, l, o);
 }
 
 }  // namespace lockstep

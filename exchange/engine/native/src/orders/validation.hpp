@@ -100,11 +100,11 @@ template <class... Scopes>
   if (is_notional_too_large(l, valued_at(l, o.side, o.price, t.stop_price), o.order_qty))
     return R::ABOVE_MAX_ORDER_NOTIONAL_;
   if (limits) {
-    if (is_order_too_large(*limits, l, o.order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
+    if (is_order_too_large(*limits, l, o.order_qty)) return above_account_qty(s, l, *limits, o.order_qty);
     if (limits->max_order_notional) {
       int64_t price = order_protection(s, l, o, t).worst;
       if (product(static_cast<i128>(price) * o.order_qty, l.scale64) > Int256(limits->max_order_notional))
-        return R::ABOVE_MAX_ORDER_NOTIONAL_;
+        return above_account_value(s, l, *limits, price, o.order_qty);
     }
   }
   if (!(o.flags & OrderFlag::DARK_BOOK_) && is_level_full(l, o.side, o.price, o.order_qty)) return R::LIMIT_REACHED_;
@@ -176,7 +176,7 @@ template <class... Scopes>
   } else if (l->has_entry_rules) {
     if (Reason r = refuse_entry(s, *l, o, t)) return r;
   }
-  if (is_rate_exceeded(s, o.member_id, o.account_id, session_id)) return R::ORDER_RATE_EXCEEDED_;
+  if (is_rate_exceeded(s, o.member_id, o.account_id, session_id)) return above_order_rate(s, o.account_id);
   if (is_trailing(o.ord_type)) [[unlikely]]
     return refuse_trailing_stop(s, *l, o, t, origin);
   return refuse_risk(s, *l, o, t, origin);

@@ -12,7 +12,11 @@ from exchange.engine.reference.risk.risk_state import PositionCost
 from exchange.engine.reference.state import State
 from exchange.engine.risk_views import TradeStatus
 from exchange.model.orders.trade_record import TradeRecord
+from exchange.model.units import CASH_SCALE
 from exchange.model.versions.rules_version import RULES_10
+
+DAY_TRADES_ALLOWED = 3
+DAY_TRADER_EQUITY_MIN = 25_000 * CASH_SCALE
 
 BUYER = 1
 SELLER = 2

@@ -27,7 +27,7 @@ def _buckets_and_key(state: State, account: Account) -> tuple[dict[int, TokenBuc
     return state.risk.member_buckets, account.member_id
 
 
-def _shard_rate_and_burst(state: State, limits: MemberLimits) -> tuple[int, int]:
+def shard_rate_and_burst(state: State, limits: MemberLimits) -> tuple[int, int]:
     """This shard's part of a member's order rate and burst (R8.15)."""
     shard_count = state.risk.shard_count
     return shard_share(limits.order_rate, shard_count), shard_share(limits.order_burst, shard_count)
@@ -43,7 +43,7 @@ def is_rate_exceeded(state: State, account_id: int, session_id: int, count: int 
     if limits.order_rate:
         buckets, key = _buckets_and_key(state, account)
         bucket = buckets.get(key)
-        rate, burst = _shard_rate_and_burst(state, limits)
+        rate, burst = shard_rate_and_burst(state, limits)
         if _level(bucket, rate, burst, now_ns) < _level_needed(count, burst or rate):
             return True
     if limits.session_rate and session_id:
@@ -64,7 +64,7 @@ def take_token(state: State, account_id: int, session_id: int) -> None:
     if limits.order_rate:
         buckets, key = _buckets_and_key(state, account)
         bucket = buckets.get(key)
-        rate, burst = _shard_rate_and_burst(state, limits)
+        rate, burst = shard_rate_and_burst(state, limits)
         level = _level(bucket, rate, burst, now_ns)
         buckets[key] = TokenBucket(max(level - _TOKEN, 0), now_ns)
     if limits.session_rate and session_id:

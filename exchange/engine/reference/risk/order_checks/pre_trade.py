@@ -29,6 +29,10 @@ from exchange.engine.reference.accounts.commissions import commission_reserve
 from exchange.engine.reference.book.order import Order
 from exchange.engine.reference.fences.orders import awaited_by_order
 from exchange.engine.reference.orders.identity import linked_order
+from exchange.engine.reference.risk.account_limits.day_trades import (
+    DAY_TRADER_EQUITY_MIN,
+    DAY_TRADES_ALLOWED,
+)
 from exchange.engine.reference.risk.account_limits.limits_in_force import position_limit
 from exchange.engine.reference.risk.account_limits.order_rate import is_rate_exceeded
 from exchange.engine.reference.risk.account_limits.restricted_list import is_restricted
@@ -57,6 +61,14 @@ from exchange.engine.reference.risk.margin_requirements.position_margin import (
     bp_rounded_up,
     counts_slippage,
 )
+from exchange.engine.reference.risk.order_checks.limit_details import (
+    note_account_qty,
+    note_account_value,
+    note_daily_volume,
+    note_main_account_qty,
+    note_position,
+    note_rate,
+)
 from exchange.engine.reference.risk.order_checks.order_holds import (
     frozen_reason,
     is_frozen,
@@ -79,11 +91,7 @@ from exchange.model.market.fences import fence_detail
 from exchange.model.money.risk import BASIS_POINTS, AccountFlag, AccountLimits, AccountType
 from exchange.model.orders.terms import OrderTerms
 from exchange.model.reject import RejectReason as R
-from exchange.model.units import CASH_SCALE
 from exchange.model.versions.rules_version import RULES_9, RULES_10
-
-DAY_TRADES_ALLOWED = 3
-DAY_TRADER_EQUITY_MIN = 25_000 * CASH_SCALE
 
 _BUY = Side.BUY.value
 _PEGGED = OrdType.PEGGED.value
@@ -141,22 +149,28 @@ def is_order_restricted(state: State, _listing: Listing, order: NewOrder) -> boo
 def is_over_account_qty(
     state: State, listing: Listing, order: NewOrder, _terms: OrderTerms
 ) -> bool:
-    """Whether an order exceeds its account's maximum order quantity (R8.6)."""
+    """Whether an order exceeds its account's maximum order quantity (R8.6). If so, note it."""
     limits = state.risk.account_limits.get(order.account_id)
-    return limits is not None and limits.is_order_too_large(
-        order.order_qty, listing.instrument.qty_decimals
-    )
+    decimals = listing.instrument.qty_decimals
+    if limits is None or not limits.is_order_too_large(order.order_qty, decimals):
+        return False
+    note_account_qty(state, listing, limits, order.order_qty)
+    return True
 
 
 def is_over_account_notional(
     state: State, listing: Listing, order: NewOrder, terms: OrderTerms
 ) -> bool:
-    """Whether an order at its worst price exceeds its account's maximum order notional (R8.6)."""
+    """Whether an order at its worst price exceeds its account's maximum (R8.6). If so, note it."""
     limits = state.risk.account_limits.get(order.account_id)
     if limits is None or not limits.max_order_notional:
         return False
     worst_price, _ = order_protection(state, listing, order, terms)
-    return worst_price * order.order_qty * listing.scale > limits.max_order_notional
+    value = worst_price * order.order_qty * listing.scale
+    if value <= limits.max_order_notional:
+        return False
+    note_account_value(state, listing, limits, value)
+    return True
 
 
 def is_outside_collar(state: State, listing: Listing, order: NewOrder, terms: OrderTerms) -> bool:
@@ -250,6 +264,7 @@ def _refuse_by_account_status(state: State, limits: AccountLimits, request: Risk
         state.perpetuals.refusal = detail
         return R.ACCOUNT_REDUCE_ONLY
     if signed_qty and exceeds_main_order_qty(state, account_id, listing, request.order_qty):
+        note_main_account_qty(state, listing, account_id, request.order_qty)
         return R.ABOVE_MAX_ORDER_QTY
     detail = family_position_breach(state, account_id, listing, signed_qty)
     if not detail:
@@ -366,6 +381,7 @@ def refuse_replace(
     if is_restricted(state, order.member_id, order.account_id, order.instrument_id):
         return R.RESTRICTED
     if is_rate_exceeded(state, order.account_id, session_id):
+        note_rate(state, order.account_id)
         return R.ORDER_RATE_EXCEEDED
     limits = state.risk.account_limits.get(order.account_id)
     if limits is None:
@@ -373,6 +389,7 @@ def refuse_replace(
     if order_qty > order.order_qty and limits.is_order_too_large(
         order_qty, listing.instrument.qty_decimals
     ):
+        note_account_qty(state, listing, limits, order_qty)
         return R.ABOVE_MAX_ORDER_QTY
     has_limit = price and order.ord_type != _PEGGED
     if has_limit:
@@ -382,6 +399,7 @@ def refuse_replace(
     notional = worst_price * order_qty
     is_too_large = 0 < limits.max_order_notional < notional * listing.scale
     if is_too_large and notional > order.reserved_price() * order.order_qty:
+        note_account_value(state, listing, limits, notional * listing.scale)
         return R.ABOVE_MAX_ORDER_NOTIONAL
     stop_price = terms.stop_price if order.is_waiting or order.is_suspended else 0
     changes_price = price != order.price or terms.stop_price != order.terms.stop_price
@@ -508,7 +526,11 @@ def _is_position_too_large(state: State, limits: AccountLimits, request: RiskReq
         worst_position = position + buy_qty + request.change.qty
     else:
         worst_position = sell_qty + request.change.qty - position
-    return worst_position > position_limit(state, limits, request.listing)
+    limit = position_limit(state, limits, request.listing)
+    if worst_position <= limit:
+        return False
+    note_position(state, request.listing, limit, worst_position)
+    return True
 
 
 def _is_impact_too_large(state: State, limits: AccountLimits, request: RiskRequest) -> bool:
@@ -516,7 +538,10 @@ def _is_impact_too_large(state: State, limits: AccountLimits, request: RiskReque
     adv_qty = state.risk.adv_qty.get(request.change.instrument_id, 0)
     if not adv_qty or not limits.adv_bp or request.change.qty <= 0:
         return False
-    return request.order_qty * BASIS_POINTS > adv_qty * limits.adv_bp
+    if request.order_qty * BASIS_POINTS <= adv_qty * limits.adv_bp:
+        return False
+    note_daily_volume(state, request.listing, adv_qty, limits.adv_bp, request.order_qty)
+    return True
 
 
 def _opens_future_for_cash(state: State, limits: AccountLimits, request: RiskRequest) -> bool:

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from exchange.engine.reference.risk.account_limits.day_trades import (
+    DAY_TRADER_EQUITY_MIN,
+    DAY_TRADES_ALLOWED,
+)
 from exchange.engine.reference.risk.account_limits.sub_account_limits import family_credit
 from exchange.engine.reference.risk.account_value.collateral import value_collateral
 from exchange.engine.reference.risk.account_value.stale_positions import stale_margin
@@ -25,10 +29,11 @@ from exchange.engine.reference.risk.order_checks.order_holds import FROZEN_DETAI
 from exchange.engine.reference.risk.prices.asset_rates import root_currency
 from exchange.engine.reference.state import Listing, State
 from exchange.model.enums import Side
-from exchange.model.money.risk import AccountLimits, AccountType
+from exchange.model.money.risk import BASIS_POINTS, AccountLimits, AccountType
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.reject import RejectReason as R
 from exchange.model.units import CASH_DECIMALS, TEXT_MAX
+from exchange.model.versions.rules_version import RULES_13
 
 NAMED_MAX = 3
 """How many instruments a detail names as the largest users of the funds."""
@@ -43,11 +48,16 @@ _REASONS_WITH_FIGURES = frozenset(
         R.STALE_PRICE,
     }
 )
+_EQUITY_LIMITS = frozenset({R.CONCENTRATION_EXCEEDED, R.DAY_TRADE_LIMIT_REACHED})
 
 
 def cash_text(amount: int) -> str:
     """Format an amount of cash units with two to eight decimals."""
     return decimal_text(amount // 10 ** (CASH_DECIMALS - _CASH_DIGITS), _CASH_DIGITS, 2)
+
+
+def percent_text(basis_points: int) -> str:
+    return f"{decimal_text(basis_points, 2)}%"
 
 
 def price_text(listing: Listing, price: int) -> str:
@@ -136,7 +146,8 @@ def risk_rejection_detail(state: State, reason: int) -> str:
         return detail
     if reason == R.ORDER_RATE_EXCEEDED and state.risk.shard_count > 1:
         return f"too many orders; each shard allows 1/{state.risk.shard_count} of the member's rate"
-    if reason not in _REASONS_WITH_FIGURES or state.risk.refused is None:
+    is_equity_limit = reason in _EQUITY_LIMITS and state.rules_version >= RULES_13
+    if not (is_equity_limit or reason in _REASONS_WITH_FIGURES) or state.risk.refused is None:
         return ""
     account_id, change_fields = state.risk.refused
     change = ExposureChange(*change_fields)
@@ -144,8 +155,12 @@ def risk_rejection_detail(state: State, reason: int) -> str:
         return FROZEN_DETAIL
     limits = state.risk.account_limits[account_id]
     listing = state.listings[change.instrument_id]
+    if reason == R.DAY_TRADE_LIMIT_REACHED:
+        return _day_trade_detail(state, limits, listing, change)
     if change.value == UNKNOWN_VALUE and reason != R.INSUFFICIENT_POSITION:
         return "the instrument has no price to value the order at; give a limit"
+    if reason == R.CONCENTRATION_EXCEEDED:
+        return _concentration_detail(state, limits, listing, change)
     if reason in {R.INSUFFICIENT_CASH, R.INSUFFICIENT_POSITION}:
         return _cash_account_detail(state, limits, listing, change, reason)
     root = root_currency(state, listing.instrument.currency)
@@ -162,6 +177,39 @@ def risk_rejection_detail(state: State, reason: int) -> str:
         return "margin is short in another currency"
     figures = (after.maintenance(limits), after.equity)
     return cash_shortfall(state, limits, "maintenance margin", figures, root)
+
+
+def _equity_and_exposure(
+    state: State, limits: AccountLimits, listing: Listing, change: ExposureChange
+) -> tuple[int, int, str]:
+    """The equity and the instrument's exposure that R8.12 and R8.13 check, and their currency."""
+    currency = listing.instrument.currency
+    if limits.account_type == AccountType.MARGIN or listing.instrument.base_asset:
+        pool = value_collateral(state, limits.account_id, currency, change)
+        return pool.equity, pool.instrument_exposure, root_currency(state, currency)
+    valuation = value_account(state, limits.account_id, currency, change)
+    return valuation.equity, valuation.instrument_exposure, currency
+
+
+def _concentration_detail(
+    state: State, limits: AccountLimits, listing: Listing, change: ExposureChange
+) -> str:
+    equity, exposure, currency = _equity_and_exposure(state, limits, listing, change)
+    limit = max(equity, 0) * limits.concentration_bp // BASIS_POINTS
+    return (
+        f"the limit is {cash_text(limit)} {currency} ({percent_text(limits.concentration_bp)} of "
+        f"equity {cash_text(equity)}), position and orders come to {cash_text(exposure)}"
+    )[:TEXT_MAX]
+
+
+def _day_trade_detail(
+    state: State, limits: AccountLimits, listing: Listing, change: ExposureChange
+) -> str:
+    equity, _, currency = _equity_and_exposure(state, limits, listing, change)
+    return (
+        f"after {DAY_TRADES_ALLOWED} day trades the minimum equity is "
+        f"{cash_text(DAY_TRADER_EQUITY_MIN)} {currency}, the account has {cash_text(equity)}"
+    )[:TEXT_MAX]
 
 
 def _cash_account_detail(

@@ -119,7 +119,10 @@ async def test_the_market_refuses_dark_orders_with_a_report(venue: Venue) -> Non
     await open_book(venue)
     (report,) = await venue.submit("d2", "buy", BLOCK - 1, 10, book=DARK)
     assert report.reject_reason == common_pb2.REJECT_REASON_BELOW_MIN_BLOCK_QTY
-    assert report.text == "the dark order is below the minimum block size"
+    assert report.text == (
+        "the dark order is below the minimum block size: "
+        "the minimum is 100 ABC, the order is for 99"
+    )
 
 
 async def test_indications_begin_with_what_stands_and_name_nobody(venue: Venue) -> None:

@@ -13,9 +13,11 @@ inline i128 base_limit(int64_t limit, bool is_displayed, const Listing& l) {
   for (int n = 0; n < l.instrument.qty_decimals; ++n) scaled *= 10;
   return scaled / 1'000'000;
 }
+[[gnu::always_inline]] inline i128 order_qty_limit(const AccountLimits& limits, const Listing& l) {
+  return base_limit(limits.max_order_qty, limits.flags & AccountFlag::DISPLAY_ORDER_QTY_, l);
+}
 inline bool is_order_too_large(const AccountLimits& limits, const Listing& l, int64_t qty) {
-  return limits.max_order_qty &&
-         qty > base_limit(limits.max_order_qty, limits.flags & AccountFlag::DISPLAY_ORDER_QTY_, l);
+  return limits.max_order_qty && qty > order_qty_limit(limits, l);
 }
 
 // An account's `max_position` in base units of an instrument, adjusted for its splits.

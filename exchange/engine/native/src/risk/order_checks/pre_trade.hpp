@@ -7,6 +7,7 @@
 #include "fences/refusals.hpp"
 #include "risk/order_checks/rejection_details.hpp"
 #include "risk/order_checks/headroom_checks.hpp"
+#include "risk/order_checks/limit_details.hpp"
 #include "risk/order_checks/order_holds.hpp"
 #include "risk/account_limits/order_rate.hpp"
 #include "risk/order_checks/pair_funds.hpp"
@@ -73,10 +74,12 @@ inline int64_t adv_of(const State& s, Listing& l) {
   if (limits.max_position && c.qty > 0) {
     i128 held = ask.listing.is_pair ? held_qty(s, ask.account_id, ask.listing) : line.qty;
     i128 worst = open_qty(s, ask.account_id, line, c.side) + c.qty + (c.side == Side::BUY_ ? held : -held);
-    if (worst > position_limit(*s.account(ask.account_id), ask.listing)) return R::POSITION_LIMIT_EXCEEDED_;
+    if (worst > position_limit(*s.account(ask.account_id), ask.listing))
+      return above_position_limit(s, ask.listing, ask.account_id, worst);
   }
   int64_t adv = limits.adv_bp && c.qty > 0 ? adv_of(s, ask.listing) : 0;
-  if (adv && i128{ask.order_qty} * kBasisPoints > i128{adv} * limits.adv_bp) return R::MARKET_IMPACT_TOO_LARGE_;
+  if (adv && i128{ask.order_qty} * kBasisPoints > i128{adv} * limits.adv_bp)
+    return above_daily_volume(s, ask.listing, adv, limits.adv_bp, ask.order_qty);
   if (limits.account_type == AccountType::CASH_ && ask.listing.is_future() && !ask.listing.perpetual &&
       opens(s, ask, line))
     return R::ACCOUNT_TYPE_NOT_ALLOWED_;
@@ -245,7 +248,8 @@ inline Reason note_refusal(State& s, const RiskRequest& ask, Reason reason) {
   } else if (is_refused(reduce_only_breach(s, id, ask.listing, more))) {
     return R::ACCOUNT_REDUCE_ONLY_;
   }
-  if (more && exceeds_main_order_qty(s, id, ask.listing, ask.order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
+  if (more && exceeds_main_order_qty(s, id, ask.listing, ask.order_qty))
+    return above_main_account_qty(s, ask.listing, id, ask.order_qty);
   if (is_refused(family_position_breach(s, id, ask.listing, more)) ||
       is_refused(hedge_side_breach(s, a, ask.listing, more)))
     return R::POSITION_LIMIT_EXCEEDED_;
@@ -340,10 +344,11 @@ inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t pric
     return R::RESTRICTED_;
   if (order_qty <= o->order_qty && price == o->price && !converted && terms == o->terms()) return 0;
   if (is_restricted(s, o->member_id, o->account_id, o->instrument_id)) return R::RESTRICTED_;
-  if (is_rate_exceeded(s, o->member_id, o->account_id, session_id)) return R::ORDER_RATE_EXCEEDED_;
+  if (is_rate_exceeded(s, o->member_id, o->account_id, session_id)) return above_order_rate(s, o->account_id);
   const AccountLimits* limits = limits_of(s, o->account_id);
   if (!limits) return 0;
-  if (order_qty > o->order_qty && is_order_too_large(*limits, l, order_qty)) return R::ABOVE_MAX_ORDER_QTY_;
+  if (order_qty > o->order_qty && is_order_too_large(*limits, l, order_qty))
+    return above_account_qty(s, l, *limits, order_qty);
   bool has_limit = price && o->ord_type != OrdType::PEGGED_;
   int64_t worst =
       has_limit ? risk_check_price(l, o->side, price)
@@ -351,7 +356,7 @@ inline Reason refuse_replace(State& s, Order* o, int64_t order_qty, int64_t pric
   i128 whole = static_cast<i128>(worst) * order_qty;
   if (limits->max_order_notional && Int256(limits->max_order_notional) < product(whole, l.scale64) &&
       whole > static_cast<i128>(o->reserved_price()) * o->order_qty)
-    return R::ABOVE_MAX_ORDER_NOTIONAL_;
+    return above_account_value(s, l, *limits, worst, order_qty);
   bool moves = price != o->price || terms.stop_price != o->terms().stop_price;
   int64_t stop_price = o->is_waiting || o->is_suspended() ? terms.stop_price : 0;
   if (moves && breaks_collar(s, *limits, l, o->side, price, stop_price)) return R::PRICE_OUTSIDE_COLLAR_;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "risk/account_limits/sub_account_limits.hpp"
+#include "risk/order_checks/headroom_checks.hpp"
 #include "risk/order_checks/order_holds.hpp"
 #include "risk/account_value/stale_positions.hpp"
 
@@ -14,6 +15,8 @@ inline std::string price_text(const Listing& l, int64_t price) {
 }
 
 inline std::string cash_text(const Int256& amount) { return number_text(floor_div(amount, power_of_ten(10)), 8, 2); }
+
+inline std::string percent_text(int64_t basis_points) { return number_text(basis_points, 2) + "%"; }
 
 // Writes a detail such as "the order needs 1200.00 USD, 1190.00 available".
 [[gnu::cold]] inline std::string needs_text(const std::string& what, const Int256& needed, const Int256& available,
@@ -109,6 +112,40 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
   return cash_shortfall(s, limits, "the order", then.reserved() - now.reserved(), free, asset);
 }
 
+// The equity and the instrument's exposure that R8.12 and R8.13 check, and their currency.
+struct EquityAndExposure {
+  Int256 equity;
+  Int256 exposure;
+  uint32_t currency;
+};
+[[gnu::cold]] inline EquityAndExposure equity_and_exposure(State& s, const AccountLimits& limits,
+                                                           const ExposureChange& c) {
+  const Listing& l = s.at(c.instrument_id);
+  if (limits.account_type == AccountType::MARGIN_ || l.is_pair) {
+    CollateralValuation pool = value_collateral(s, limits.account_id, l.currency_id, c);
+    return {pool.equity, pool.instrument_exposure, root_currency(s, l.currency_id)};
+  }
+  ProspectiveValuation valuation = value_account(s, limits.account_id, c, Offsets::ignored);
+  return {valuation.equity, valuation.instrument_exposure, l.currency_id};
+}
+
+[[gnu::cold]] inline std::string concentration_detail(State& s, const AccountLimits& limits, const ExposureChange& c) {
+  auto [equity, exposure, currency] = equity_and_exposure(s, limits, c);
+  Int256 limit = floor_div(times(max(equity, 0), limits.concentration_bp), kBasisPoints);
+  std::string text = "the limit is " + cash_text(limit) + " " + s.currencies[currency];
+  text += " (" + percent_text(limits.concentration_bp) + " of equity " + cash_text(equity) + ")";
+  text += ", position and orders come to " + cash_text(exposure);
+  return text.substr(0, kTextMax);
+}
+
+[[gnu::cold]] inline std::string day_trade_detail(State& s, const AccountLimits& limits, const ExposureChange& c) {
+  EquityAndExposure account = equity_and_exposure(s, limits, c);
+  std::string text = "after " + std::to_string(kDayTradesAllowed) + " day trades the minimum equity is ";
+  text += cash_text(kDayTraderEquity) + " " + s.currencies[account.currency];
+  text += ", the account has " + cash_text(account.equity);
+  return text.substr(0, kTextMax);
+}
+
 // The detail of the rejection that the pre-trade checks have just given; "" if it has none. A check that writes its own
 // detail leaves it in `s.perpetuals.refusal`, whatever the instrument.
 [[gnu::noinline]] inline std::string risk_rejection_detail(State& s, Reason reason) {
@@ -118,12 +155,16 @@ inline Int256 funds_used(const State& s, const AccountLimits& limits, const List
   bool is_cash = reason == R::INSUFFICIENT_CASH_ || reason == R::INSUFFICIENT_POSITION_;
   bool is_pooled = reason == R::INSUFFICIENT_MARGIN_ || reason == R::CREDIT_LIMIT_EXCEEDED_ ||
                    reason == R::ACCOUNT_IN_MARGIN_CALL_ || reason == R::STALE_PRICE_;
-  if (!s.refused || !(is_cash || is_pooled)) return "";
+  bool is_equity_limit =
+      (reason == R::CONCENTRATION_EXCEEDED_ || reason == R::DAY_TRADE_LIMIT_REACHED_) && s.rules_version >= kRules13;
+  if (!s.refused || !(is_cash || is_pooled || is_equity_limit)) return "";
   auto [account_id, c] = *s.refused;
   if (is_frozen(s, account_id)) return kFrozenDetail;
   const AccountLimits& limits = s.account(account_id)->limits;
+  if (reason == R::DAY_TRADE_LIMIT_REACHED_) return day_trade_detail(s, limits, c);
   if (c.value == kUnknownValue && reason != R::INSUFFICIENT_POSITION_)
     return "the instrument has no price to value the order at; give a limit";
+  if (reason == R::CONCENTRATION_EXCEEDED_) return concentration_detail(s, limits, c);
   if (is_cash) return cash_account_detail(s, limits, c, reason);
   uint32_t root = root_currency(s, s.at(c.instrument_id).currency_id);
   CollateralValuation then = value_collateral(s, account_id, root, c);

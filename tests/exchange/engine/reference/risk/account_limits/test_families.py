@@ -49,7 +49,7 @@ def test_a_family_has_one_order_rate_which_each_new_shard_divides(desk):
         ]
         events = desk.send(*orders)
         assert sum(isinstance(x, Accepted) for x in events) == share
-    assert "each shard allows 1/3" in events[-1].detail
+    assert "2 orders per second on this shard (1/3 of the limit)" in events[-1].detail
 
 
 def test_a_link_has_one_level_and_outlasts_its_record(desk):
