@@ -182,7 +182,7 @@ class ClusterNode:
             self._depositions = DepositionFinder(data.journal, register)
             self.steering = OperatorActions(self.config, replicator, lambda: self.core, data.meta)
             links = [one for one in (self._register_links, self._endpoint_links) if one]
-            self._status = status = ClusterStatus(self._cluster, replicator, links)
+            self._status = ClusterStatus(self._cluster, replicator, links)
             self.members = NodeList(
                 self.config,
                 self._endpoint,
@@ -190,28 +190,7 @@ class ClusterNode:
                 self._show_alarm,
                 self._members_changed,
             )
-            self._peers = ForwardingPeers(
-                self._cluster,
-                self.config.node_name,
-                self._endpoint,
-                lambda: (replicator.view.primary, replicator.view.epoch),
-            )
-            self._host = MarketHost(
-                self.config,
-                data,
-                replicator,
-                NodeEnvironment(
-                    cluster=self.steering,
-                    endpoint_of=self._api_of,
-                    describe=status.rows,
-                    snapshot_stored=replicator.snapshot_stored,
-                    on_fault=self._on_fault,
-                    announce_rules=replicator.announce_rules,
-                    peer_rules=replicator.peer_rules,
-                ),
-                self._peers,
-                last_deposition=self._last_deposition,
-            )
+            self._host = self._make_host(data, replicator)
             await self._host.open(until_leading=False)
             clocks = self._clock_watch(self._host, replicator)
             self._start_repair(data, replicator, self._host)
@@ -258,6 +237,30 @@ class ClusterNode:
         if self._data is not None:
             self._data.close()
         self._host = self._replicator = self._register = self._endpoint = self._data = None
+
+    def _make_host(self, data: DataDirectory, replicator: Replicator) -> MarketHost:
+        self._peers = ForwardingPeers(
+            self._cluster,
+            self.config.node_name,
+            self.links_endpoint,
+            lambda: (replicator.view.primary, replicator.view.epoch),
+        )
+        return MarketHost(
+            self.config,
+            data,
+            replicator,
+            NodeEnvironment(
+                cluster=self.steering,
+                endpoint_of=self._api_of,
+                describe=self._status.rows,
+                snapshot_stored=replicator.snapshot_stored,
+                on_fault=self._on_fault,
+                announce_rules=replicator.announce_rules,
+                peer_rules=replicator.peer_rules,
+            ),
+            self._peers,
+            last_deposition=self._last_deposition,
+        )
 
     def _start_repair(self, data: DataDirectory, replicator: Replicator, host: MarketHost) -> None:
         self._repair_links = links = self.links_endpoint.links(REPAIR_PURPOSE, self._log_peers())
