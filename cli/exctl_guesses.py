@@ -20,6 +20,8 @@ _ROWS = {
         "exctl cluster status",
     ),
     "checksum, hash, compare, consistency": ("exctl digest", "exctl journal verify"),
+    "verify": ("exctl digest", "exctl journal verify", "exctl backup verify", "exctl audit verify"),
+    "service stop, service start, service restart": ("exchange service run", "exchange down"),
     "log, logs, wal, events": ("exctl journal dump", "exctl audit trail"),
     "metrics, perf, performance": ("exctl latency", "exctl capacity show"),
     "up, start, run, serve": ("exchange up", "exctl session open"),

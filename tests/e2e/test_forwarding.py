@@ -250,6 +250,7 @@ async def test_sessions_streams_and_editions(tmp_path):
         assert (await standby.GetOrderBook(symbol="ABC")).header.node == it.standby
         assert (await arbiter.GetOrderBook(symbol="ABC")).header.node == it.primary
         assert (await arbiter.GetStatus()).header.node == it.arbiter
+        assert address in (await fault(arbiter.GetDrStatus())).message
         async with AsyncClient(it.nodes.processes["dr"].endpoint, member="alice") as own:
             assert (await own.call(ListOrdersRequest())).header.node == "dr"
 
@@ -335,5 +336,6 @@ async def test_forwarded_calls_leave_a_primary_that_is_frozen_or_cut_off(tmp_pat
         refused = await fault(clients[0].SubmitOrder(order=bid("alone")))
         assert (refused.code, refused.reason) == ("UNAVAILABLE", "NOT_LEADER")
         assert "no leader" in refused.message
+        assert (await fault(clients[0].ListFills())).reason == "NOT_LEADER"
         while (await own.read()).header.age_ms < 3000:  # the stream that asked for this node stays
             pass

@@ -6,8 +6,8 @@ import asyncio
 import hashlib
 import logging
 import time
-from collections.abc import Callable
-from contextlib import aclosing
+from collections.abc import Awaitable, Callable
+from contextlib import aclosing, suppress
 from functools import partial
 from typing import Any, NoReturn
 
@@ -40,8 +40,19 @@ REVIEW_S = 0.25
 BUSY_REVIEW_S = 0.05
 """While calls are being forwarded: how soon this node acts on a change of the primary."""
 
+SECOND_ATTEMPT_S = 0.25
+"""By then the link to a primary that has not answered is down too, or the fault is another."""
+
 WARN_AGAIN_S = 60.0
 ACCEPTED_TOKENS_MAX = 20_000
+
+
+class _AnsweredHere(Exception):
+    """The node's own dispatcher is to answer a call."""
+
+
+class _NotAnswered(Exception):
+    """No server answered a forwarded call, and it has had no effect."""
 
 
 class Forwarder:
@@ -82,17 +93,11 @@ class Forwarder:
             return local
 
         async def handle(request: Any, context: Context) -> bytes | None:
-            if not (self._router.leads() or self._shutdown.begun):
-                metadata = metadata_of(context)
-                may_read = is_for_readers and not self._has_unknown_key(metadata)
-                try:
-                    targets = await self._router.for_node_call(
-                        rpc, request, metadata, is_for_readers=may_read
-                    )
-                except ExchangeError as error:
-                    await _refuse(context, _requests(request), error)
-                if targets:
-                    return await self._forward(rpc, targets, _requests(request), context)
+            if not self._router.leads():
+                request = _requests(request)
+                choose = partial(self._for_node_call, rpc, request, is_for_readers=is_for_readers)
+                with suppress(_AnsweredHere):
+                    return await self._forward(rpc, choose, request, context)
             if not method.server_streaming:
                 response: bytes = await local(request, context)
                 return response
@@ -150,41 +155,61 @@ class Forwarder:
             is_enabled=self._router.edition_forwards,
         )
 
+    async def _for_node_call(
+        self, rpc: Rpc, request: object, metadata: Metadata, *, is_for_readers: bool
+    ) -> list[Target]:
+        may_read = is_for_readers and not self._has_unknown_key(metadata)
+        if not self._shutdown.begun:
+            choose = self._router.for_node_call
+            if targets := await choose(rpc, request, metadata, is_for_readers=may_read):
+                return targets
+        raise _AnsweredHere
+
     def _service_handler(self, rpc: Rpc) -> Callable[..., Any]:
         async def handle(request: Any, context: Context) -> bytes | None:
-            requests = _requests(request)
-            try:
-                metadata = metadata_of(context)
-                targets = self._router.for_service_call(rpc, metadata)
-            except ExchangeError as error:
-                await _refuse(context, requests, error)
-            return await self._forward(rpc, targets, requests, context)
+            choose = partial(self._router.for_service_call, rpc)
+            return await self._forward(rpc, choose, _requests(request), context)
 
         return handle
 
     async def _forward(
         self,
         rpc: Rpc,
+        choose: Callable[[Metadata], Awaitable[list[Target]]],
+        request: bytes | RequestStream[bytes],
+        context: Context,
+    ) -> bytes | None:
+        """A call that has had no effect gets a second attempt, which finds a new primary."""
+        metadata = metadata_of(context)
+        try:
+            with suppress(_NotAnswered):
+                return await self._attempt(rpc, await choose(metadata), request, context)
+            await asyncio.sleep(SECOND_ATTEMPT_S)
+            return await self._attempt(rpc, await choose(metadata), request, context)
+        except _NotAnswered:
+            await _refuse(context, request, self._unreached(rpc))
+        except Refused as refusal:
+            if self._accepted_tokens and refusal.code is StatusCode.UNAUTHENTICATED:
+                self._accepted_tokens.discard(_digest(metadata))
+            await context.abort(refusal.code, refusal.message, refusal.trailers)
+        except (ExchangeError, TimeoutError) as error:
+            await _refuse(context, request, error)
+
+    async def _attempt(
+        self,
+        rpc: Rpc,
         targets: list[Target],
         request: bytes | RequestStream[bytes],
         context: Context,
     ) -> bytes | None:
+        source = self._source(rpc, context)
+        caller = self._callers.enter(NOBODY, lambda: source.peer)
         self._shutdown.enter()
-        caller = None
         try:
-            source = self._source(rpc, context)
-            caller = self._callers.enter(NOBODY, lambda: source.peer)
             echo_request_id(context, source.metadata)
             return await self._relay_to_first(rpc, targets, request, source, context)
-        except Refused as refusal:
-            if self._accepted_tokens and refusal.code is StatusCode.UNAUTHENTICATED:
-                self._accepted_tokens.discard(_digest(metadata_of(context)))
-            await context.abort(refusal.code, refusal.message, refusal.trailers)
-        except (ExchangeError, TimeoutError) as error:
-            await _refuse(context, request, error)
         finally:
-            if caller is not None:
-                self._callers.leave(caller)
+            self._callers.leave(caller)
             self._shutdown.leave()
 
     def _source(self, rpc: Rpc, context: Context) -> CallSource:
@@ -228,16 +253,18 @@ class Forwarder:
             except OperatorFault as error:
                 self._warn(target, str(error))
             self._connections.avoid(target, has_alternative=target is not targets[-1])
-        raise self._unreached(rpc)
+        raise _NotAnswered
 
     def _unreached(self, rpc: Rpc) -> ExchangeError:
         if self._shutdown.begun:
             return NotServing("STOPPING", "this node is stopping; call another one")
         return self._router.no_service(rpc) if rpc.host else self._router.no_primary()
 
-    def _interruption(self, rpc: Rpc, target: Target) -> ExchangeError:
-        if rpc.rules.read or (rpc.method.server_streaming and not rpc.method.client_streaming):
-            return self._unreached(rpc)
+    def _interruption(self, rpc: Rpc, target: Target) -> Exception:
+        if rpc.method.server_streaming and not rpc.method.client_streaming:
+            return self._unreached(rpc)  # only its client knows where to resume
+        if rpc.rules.read:
+            return _NotAnswered()
         return OutcomeUnknown(
             f"the call was forwarded to {target.endpoint} and not answered; a command may or may "
             "not take effect: repeat it with the same cl_ord_id or request_id"

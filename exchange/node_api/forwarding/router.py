@@ -110,17 +110,9 @@ class Router:
             return []
         if self._fences_primary(rpc, request):
             return []
-        if self.primary() is None:
-            if self._failover is None or self._failover.done():
-                self._failover = asyncio.create_task(self._await_failover(), name="failover")
-            await asyncio.shield(self._failover)
-        if self.leads():
-            return []
-        if (primary := self.primary()) is None:
-            raise self.no_primary()
-        return [primary]
+        return await self._next_primary()
 
-    def for_service_call(self, rpc: Rpc, metadata: Metadata) -> list[Target]:
+    async def for_service_call(self, rpc: Rpc, metadata: Metadata) -> list[Target]:
         """The servers to try in turn, at least one. Raises the error that says where to call."""
         is_forwarded = self.forwards and DIRECT_KEY not in metadata
         if home := self._home_shard(rpc):
@@ -133,8 +125,10 @@ class Router:
             for copy in self._copies(rpc)
             if copy.offer and (copy.host == self._host or not is_local(copy.endpoint))
         ]
-        if FORWARDED_KEY not in metadata and (primary := self.primary()):
-            targets.append(primary)
+        # Without a primary, a service would answer from data that may be old.
+        primary = await self._next_primary()
+        if FORWARDED_KEY not in metadata:
+            targets += primary
         if not targets:
             raise self.no_service(rpc)
         return targets
@@ -161,6 +155,21 @@ class Router:
             return None
         shards = self._market.core.directory.shards
         return shards.wrong_shard() if shards.own not in {"", shards.home} else None
+
+    async def _next_primary(self) -> list[Target]:
+        """The primary, after any failover; none if it is this node. Raises NotLeader."""
+        if self.leads():
+            return []
+        if primary := self.primary():
+            return [primary]
+        if self._failover is None or self._failover.done():
+            self._failover = asyncio.create_task(self._await_failover(), name="failover")
+        await asyncio.shield(self._failover)
+        if primary := self.primary():
+            return [primary]
+        if self.leads():
+            return []
+        raise self.no_primary()
 
     async def _await_failover(self) -> None:
         """One task looks for all waiting calls, so that they do not slow a takeover down."""

@@ -15,6 +15,7 @@ from cli.exctl_guesses import GUESSES
 FIRST_SUGGESTIONS = {
     "failover": "cluster transfer",
     "checksum": "digest",
+    "verify": "digest",
     "kill list": "kill status",
     "halt --all": "halt --market",
     "balance": "account show",

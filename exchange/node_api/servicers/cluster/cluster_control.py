@@ -137,6 +137,7 @@ class ClusterControlServicer:
 
     def _present(self) -> ClusterControl:
         if self._cluster is None:
+            self._core.refuse_reads()  # an arbiter, which is in a cluster, names the primary
             raise ClientFault("NOT_A_CLUSTER", "this node runs alone: there is nothing to steer")
         return self._cluster
 

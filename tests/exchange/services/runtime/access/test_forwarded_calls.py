@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+from collections import Counter
 
 import pytest
 from grpc import aio
@@ -11,7 +12,8 @@ from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 
 from exchange.api.v1.index import HOST_OF
 from exchange.api.v1.market_product_service_pb2 import DESCRIPTOR, SubscribeQuotesResponse
-from exchange.node_api.forwarding.relay import metadata_for
+from exchange.node_api.forwarding import forwarder
+from exchange.node_api.forwarding.relay import Interrupted, metadata_for, relay
 from exchange.node_api.servicers.runtime.runtime_servicer import RuntimeServicer
 from exchange.rpc import heartbeats
 from exchange.rpc.access.call_source import CallSource
@@ -187,3 +189,21 @@ async def test_a_copy_that_cannot_be_reached_is_passed_over(tmp_path, monkeypatc
             silent.accept()[0].close()
             with pytest.raises(BlockingIOError):
                 silent.accept()
+
+
+async def test_only_a_read_is_sent_again_after_an_interruption(tmp_path, monkeypatch):
+    attempts = Counter()
+
+    async def interrupted_once(connection, method, *arguments, **options):
+        attempts[method.name] += 1
+        if attempts[method.name] == 1:
+            raise Interrupted
+        return await relay(connection, method, *arguments, **options)
+
+    monkeypatch.setattr(forwarder, "relay", interrupted_once)
+    async with venue(tmp_path, "orders") as rig:
+        await rig.host.shared.link.report()
+        alice = StockClient(rig.cleanup, rig.endpoint, ALICE)
+        assert not (await alice.ListFills()).fills
+        assert (await fault(alice.PurgeOrderShard())).reason == "OUTCOME_UNKNOWN"
+        assert attempts == {"ListFills": 2, "PurgeOrderShard": 1}
