@@ -9,6 +9,7 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 import grpc
+from google.protobuf.descriptor import MethodDescriptor
 from grpc import ChannelConnectivity, aio
 
 from exchange.config.node_config import NodeConfig
@@ -46,6 +47,7 @@ OPTIONS = (
     ("grpc.use_local_subchannel_pool", 1),  # each channel is a connection of its own
     ("grpc.enable_retries", 0),
     ("grpc.enable_http_proxy", 0),
+    ("grpc.enable_channelz", 0),
 )
 
 
@@ -64,6 +66,18 @@ class Connection:
         self.calls: dict[Any, bool] = {}
         self.used_at_s = time.monotonic()
         self.leads_at_s = self.used_at_s
+        self._callables: dict[MethodDescriptor, Any] = {}
+
+    def callable_of(self, method: MethodDescriptor) -> Any:
+        """What starts a call of an RPC. It takes and gives bytes."""
+        if method not in self._callables:
+            channel: Any = self.channel
+            kind = channel.unary_stream if method.server_streaming else channel.unary_unary
+            if method.client_streaming:
+                kind = channel.stream_stream
+            path = f"/{method.containing_service.full_name}/{method.name}"
+            self._callables[method] = kind(path, _registered_method=True)
+        return self._callables[method]
 
     async def is_ready(self) -> bool:
         """Connect if necessary. False if that fails or takes longer than CONNECT_S."""

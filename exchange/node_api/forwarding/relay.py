@@ -75,7 +75,9 @@ async def relay(
 
     `on_answer` is called at the first response. Raises Refused, Interrupted or TimeoutError.
     """
-    call = _start(connection.channel, method, request, metadata, context.time_remaining())
+    requests = [request] if isinstance(request, bytes) else []
+    start = connection.callable_of(method)
+    call = start(*requests, timeout=context.time_remaining(), metadata=metadata)
     if method.containing_service.name != STEERING:
         connection.calls[call] = method.server_streaming
     sender = None
@@ -103,20 +105,6 @@ async def relay(
         if sender is not None:
             cancel_until_done(sender)
     return None
-
-
-def _start(
-    channel: Any,
-    method: MethodDescriptor,
-    request: bytes | AsyncIterator[bytes],
-    metadata: Pairs,
-    timeout_s: float | None,
-) -> Any:
-    path = f"/{method.containing_service.full_name}/{method.name}"
-    if method.client_streaming:
-        return channel.stream_stream(path)(timeout=timeout_s, metadata=metadata)
-    kind = channel.unary_stream if method.server_streaming else channel.unary_unary
-    return kind(path)(request, timeout=timeout_s, metadata=metadata)
 
 
 async def _send_all(requests: AsyncIterator[bytes], call: Any) -> None:
