@@ -435,10 +435,11 @@ class ClusterRun:
         deadline = time.monotonic() + LEVEL_S
         while True:
             answers = await asyncio.gather(*map(self._digest, self._cluster.log_names))
-            self.summary.digests = digests = {
+            digests = {
                 name: NodeDigest(one.log_index, one.state_digest, one.events_digest)
                 for name, one in answers
             }
+            self.summary.digests = digests
             if len({one.log_index for one in digests.values()}) == 1:
                 break
             if time.monotonic() > deadline:

@@ -114,11 +114,11 @@ class Router:
 
     async def for_service_call(self, rpc: Rpc, metadata: Metadata) -> list[Target]:
         """The servers to try in turn, at least one. Raises the error that says where to call."""
-        is_forwarded = self.forwards and DIRECT_KEY not in metadata
+        may_forward = self.forwards and DIRECT_KEY not in metadata
         if home := self._home_shard(rpc):
             places = {"shard": home.shard, "endpoints": ",".join(home.endpoints)}
-            raise home if is_forwarded else ClientFault("WRONG_ADDRESS", str(home), metadata=places)
-        if not is_forwarded:
+            raise home if may_forward else ClientFault("WRONG_ADDRESS", str(home), metadata=places)
+        if not may_forward:
             raise ClientFault("WRONG_ADDRESS", self._whereabouts(rpc), metadata=self._places(rpc))
         targets = [
             Target(copy.endpoint, copy.offer)

@@ -86,7 +86,8 @@ class CallSources:
     ) -> None:
         self._needs_certificate = needs_certificate
         self._clock = clock
-        self._token = self._previous_token = secrets.token_hex(16)
+        self._token = secrets.token_hex(16)
+        self._previous_token = self._token
         self._renew_at_s = clock() + TOKEN_PERIOD_S
 
     def token(self) -> str:

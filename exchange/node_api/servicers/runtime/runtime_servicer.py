@@ -85,7 +85,8 @@ class RuntimeServicer:
         self._watch_silence()
         if len(self._instances) >= INSTANCES_MAX:
             silent_longest = next(iter(self._instances))
-            del self._instances[silent_longest], self._offers[silent_longest]
+            del self._instances[silent_longest]
+            del self._offers[silent_longest]
         for service in request.services:
             service.instance = request.instance
             if service.HasField("seq"):
