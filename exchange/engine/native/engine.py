@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from exchange.engine.capture import Capture, CaptureLost, HeldCapture
+from exchange.engine.capture import FORK_FROM_ORDERS, Capture, CaptureLost, HeldCapture
 from exchange.engine.dark_views import DarkView
 from exchange.engine.native import _core
 from exchange.engine.native import view_rows as v
@@ -82,9 +82,6 @@ _SETTINGS: dict[str, Layout[Any]] = {
 }
 """The lists of a `RiskView`, as the C++ module names them too."""
 
-FORK_FROM_ORDERS = 10_000
-"""Order ids, accounts or records; with fewer, writing a snapshot is quicker than a fork."""
-
 
 class NativeEngine:
     """The C++ matching engine behind the `Engine` protocol. It starts with an empty market.
@@ -144,6 +141,10 @@ class NativeEngine:
             return self._core.apply(entry)
         except _core.InvariantError as error:
             raise InvariantViolation("NATIVE_ENGINE", what=str(error)) from error
+
+    def start_prefaulter(self) -> None:
+        """Have a thread touch memory before it is needed, for all engines of this process."""
+        self._core.start_prefaulter()
 
     def snapshot(self) -> bytes:
         """The whole state, canonically encoded."""

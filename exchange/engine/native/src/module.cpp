@@ -1,7 +1,8 @@
 // The CPython module `_core`: the engine as one class that takes and gives bytes.
 //
 // The GIL is released around `apply`, `snapshot` and `restore`; the caller lets one thread in at a
-// time, as the port says.
+// time, as the port says. Most queries keep the GIL: their caller holds the engine's lock, so orders
+// would wait while it got the GIL back.
 #include "python/binding.hpp"
 
 #include "arithmetic.hpp"
@@ -43,8 +44,9 @@ struct Core final : lockstep::EnginePort {
 
   lockstep::State& state() { return engine->state(); }
   py::Ref written_rows() { return py::bytes({reinterpret_cast<char*>(rows.data()), rows.size()}); }
-  py::Ref answer(auto&& ask) {
-    run([&] { ask(Queries(state(), rows)); });
+  // `may_scan`: its work is not bounded by its rows, which take Python far longer to decode.
+  py::Ref answer(auto&& ask, bool may_scan = false) {
+    run([&] { ask(Queries(state(), rows)); }, !may_scan);
     return written_rows();
   }
 
@@ -130,7 +132,7 @@ py::Ref query(PyObject* self, py::Arguments given) {
   bool live = number(5, false), known = true;
   auto as_id = [](uint64_t wide) { return static_cast<uint32_t>(std::min<uint64_t>(wide, UINT32_MAX)); };
   uint32_t id = as_id(a), id_2 = as_id(b), id_3 = as_id(c);
-  py::Ref rows = py::Instance<Core>::of(self)->answer([&](Queries q) {
+  auto ask = [&](Queries q) {
     if (name == "instruments")
       q.instruments();
     else if (name == "instrument")
@@ -211,7 +213,9 @@ py::Ref query(PyObject* self, py::Arguments given) {
       q.venue_cash();
     else
       known = false;
-  });
+  };
+  bool may_scan = name.ends_with("orders") || name == "perpetual_positions";
+  py::Ref rows = py::Instance<Core>::of(self)->answer(ask, may_scan);
   return known ? std::move(rows) : py::Ref(PyErr_Format(PyExc_ValueError, "no query is named %S", given[0]));
 }
 
@@ -225,7 +229,7 @@ py::Ref stress(Core& core, py::Buffer given) {
   lockstep::StressQuery asked;
   if (!get(in, asked)) py::raise(PyExc_ValueError, in.error.c_str());
   uint32_t after = 0;
-  py::Ref rows = core.answer([&](Queries q) { after = q.stress(asked); });
+  py::Ref rows = core.answer([&](Queries q) { after = q.stress(asked); }, true);
   return py::tuple(std::move(rows), after);
 }
 
@@ -248,10 +252,16 @@ py::Ref day_trades(Core& core, uint32_t account_id) {
   return py::make(Queries(core.state(), core.rows).day_trades(account_id));
 }
 
+py::Ref start_prefaulter(Core&) {
+  lockstep::Prefaulter::start();
+  return py::none();
+}
+
 PyMethodDef methods[] = {
     py::def<apply<0>>("apply", "Apply one entry; its event batch."),
     py::def<apply<256>>("apply_directly", "The same, keeping the GIL for a small entry."),
     py::def<port>("port", "A capsule of its EnginePort, valid while this object lives."),
+    py::def<start_prefaulter>("start_prefaulter", "Have a thread touch new memory, for all engines of the process."),
     py::def<snapshot>("snapshot", "The whole state, canonically encoded."),
     py::def<begin_snapshot>("begin_snapshot",
                             "Have a child process write the snapshot; None with fewer ids of orders than that."),

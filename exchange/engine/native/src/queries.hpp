@@ -90,8 +90,19 @@ class Queries {
     }
   }
   void account_orders(uint32_t account_id, uint32_t instrument_id, uint64_t after, int64_t limit) {
-    for (Order* o : s_.select(0, account_id, instrument_id, 0))
-      if (o->order_id > after && limit-- > 0) order_row(o);
+    AccountEntry* a = s_.account(account_id);
+    uint64_t most = a ? std::min<uint64_t>(a->open_count, s_.open_within(0, instrument_id)) : 0;
+    if (!s_.is_scan_cheaper(most)) {
+      for (Order* o : s_.select(0, account_id, instrument_id, 0))
+        if (o->order_id > after && limit-- > 0) order_row(o);
+      return;
+    }
+    s_.orders.each_from(after, a->row.member_id, [&](Order* o) {
+      bool is_wanted =
+          o->is_open && o->account_id == account_id && (!instrument_id || o->instrument_id == instrument_id);
+      if (is_wanted && o->order_id > after && limit-- > 0) order_row(o);
+      return limit > 0;
+    });
   }
   void retired_id(const NameKey& name) {
     if (const PackedId* record = s_.retired_id(name)) row(record->row(s_.retired.id_base));
@@ -209,9 +220,8 @@ class Queries {
     page(s_.fees.lower_bound({instrument_id, tier}), s_.fees.end(), limit, [&](auto& entry) { row(entry.second); });
   }
   void references(uint32_t after, int64_t limit) {
-    page(s_.adv_qty.upper_bound(after), s_.adv_qty.end(), limit, [&](auto& entry) {
-      row(RiskReference{entry.first, entry.second});
-    });
+    page(s_.adv_qty.upper_bound(after), s_.adv_qty.end(), limit,
+         [&](auto& entry) { row(RiskReference{entry.first, entry.second}); });
   }
   void restrictions(uint32_t member_id, uint32_t account_id, uint32_t instrument_id, int64_t limit) {
     auto from = s_.restrictions.upper_bound({member_id, account_id, instrument_id});

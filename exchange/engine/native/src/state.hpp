@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <unordered_map>
 
 #include "fences/fence_book.hpp"
 #include "orders/earlier_ids.hpp"
@@ -757,10 +758,30 @@ struct State {
     }
     return by_id(std::move(found));
   }
-  std::vector<Order*> of_instruments(const std::vector<Listing*>& scope) {
+  // Whether passing over all orders by id costs less than following the links of so many and sorting them.
+  bool is_scan_cheaper(uint64_t count) const { return 8 * count > orders.size(); }
+  // The open orders of some instruments that `is_wanted` accepts, by order_id.
+  template <class F>
+  std::vector<Order*> of_instruments(const std::vector<Listing*>& scope, F&& is_wanted) {
     std::vector<Order*> found;
-    for (Listing* l : scope) l->each_open([&](Order* o) { found.push_back(o); });
-    return by_id(std::move(found));
+    uint64_t count = 0;
+    for (const Listing* l : scope) count += l->open_count;
+    if (!is_scan_cheaper(count)) {
+      for (Listing* l : scope)
+        l->each_open([&](Order* o) {
+          if (is_wanted(o)) found.push_back(o);
+        });
+      return by_id(std::move(found));
+    }
+    std::vector<bool> is_in_scope(listings.size() + 1);
+    for (const Listing* l : scope) is_in_scope[l->id()] = true;
+    orders.each([&](Order* o) {
+      if (o->is_open && is_in_scope[o->instrument_id] && is_wanted(o)) found.push_back(o);
+    });
+    return found;
+  }
+  std::vector<Order*> of_instruments(const std::vector<Listing*>& scope) {
+    return of_instruments(scope, [](const Order*) { return true; });
   }
   // At least as many as there are open orders of a member and an instrument (0 = any).
   uint64_t open_within(uint32_t member_id, uint32_t instrument_id) {

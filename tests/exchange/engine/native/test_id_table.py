@@ -24,11 +24,16 @@ def test_the_queue_and_the_pages_of_ids_match_standard_containers(tmp_path: Path
     check("containers_check.cpp", tmp_path)
 
 
+def test_memory_is_touched_ahead_of_a_growing_engine(tmp_path: Path) -> None:
+    check("prefault_check.cpp", tmp_path)
+
+
 def check(source: str, tmp_path: Path) -> None:
     program = tmp_path / "check"
     flags = (
         "-std=c++20",
         "-O1",
+        "-pthread",
         "-Wall",
         "-Werror",
         f"-I{SOURCES}",

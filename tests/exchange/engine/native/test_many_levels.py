@@ -9,7 +9,14 @@ import pytest
 
 from exchange.engine.build import BUILT_ENGINES
 from exchange.engine.port import NATIVE
-from exchange.model.command import Command, CreateInstrument, CreateMember, OpenSession
+from exchange.model.command import (
+    CloseSession,
+    Command,
+    CreateInstrument,
+    CreateMember,
+    OpenSession,
+)
+from exchange.model.enums import TimeInForce
 from exchange.model.wire.codec import encode_command
 from tests.fuzz.steps import Entry
 from tests.fuzz.twins import Twins
@@ -52,4 +59,31 @@ def test_levels_come_and_go_at_both_ends_and_between(drift: int, seed: int) -> N
                 commands.append(cancel(1, name, f"x{number}"))
         send(*commands)
         assert twins.native.depth(1, 0) == twins.reference.depth(1, 0)
+    twins.compare()
+
+
+def test_large_and_small_books_list_and_expire_the_same_orders(seed: int) -> None:
+    """A large share of the orders is found by a scan, and a small one through its queues."""
+    chance = random.Random(seed)
+    twins = Twins()
+
+    def send(*commands: Command) -> None:
+        twins.take(Entry(START_NS, tuple(map(encode_command, commands))))
+
+    send(*(CreateMember(name, name, "op") for name in ("m1", "m2")))
+    for symbol in ("LARGE", "SMALL"):
+        unbounded = msgspec.structs.replace(ABC, symbol=symbol, static_band_bp=0)
+        send(CreateInstrument(unbounded, symbol, "op"))
+    for day in range(2):
+        send(OpenSession(0, f"open{day}", "op"))
+        for number in range(400):
+            member_id, instrument_id = chance.choices((1, 2), (15, 1), k=2)
+            tif = chance.choice((TimeInForce.DAY, TimeInForce.GTC, TimeInForce.IOC))
+            price = chance.randint(990, 1000) * TICK
+            terms = {"instrument_id": instrument_id, "time_in_force": tif}
+            send(buy(member_id, f"o{day}.{number}", 10, price, **terms))
+        for page in ((1, 0, 0, 999), (1, 1, 50, 20), (1, 2, 0, 5), (2, 0, 50, 5), (1, 0, 0, 0)):
+            assert twins.native.account_orders(*page) == twins.reference.account_orders(*page)
+        send(CloseSession(2, f"small{day}", "op"), CloseSession(0, f"all{day}", "op"))
+        assert twins.native.open_order_count > 100
     twins.compare()

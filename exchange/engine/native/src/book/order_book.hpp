@@ -27,6 +27,7 @@ struct alignas(64) Level {
   uint32_t stamp = 0;  // its own for as long as it stands in the book, 0 = it does not
   Queue dark;
   uint32_t wholes = 0;  // all-or-none orders
+  bool is_draining = false;  // an order has left it since `Book::keeps_empty` was set
 
   bool empty() const { return !queue.head && !dark.head; }
 };
@@ -241,7 +242,8 @@ class Book {
       return;
     }
     Level* l = o->level;
-    touch(s, l->price, l);
+    // While many orders leave, one note of each level is enough: only the first is reported.
+    if (!keeps_empty || !std::exchange(l->is_draining, true)) touch(s, l->price, l);
     o->level = nullptr;
     if (is_plain || o->is_auctioned()) l->auction_qty -= o->leaves_qty;
     if (!is_plain && o->is_dark()) {
@@ -268,6 +270,7 @@ class Book {
     keeps_empty = false;
     for (BookSide* s : {&bids, &asks})
       s->rungs.erase_if([&](const Rung& rung) {
+        rung.level->is_draining = false;
         if (!rung.level->empty()) return false;
         --s->undisplayed;
         --s->unanchored;

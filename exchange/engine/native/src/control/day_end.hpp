@@ -7,12 +7,10 @@
 namespace lockstep {
 
 inline std::vector<Order*> day_orders(State& s, const std::vector<Listing*>& scope) {
-  auto orders = s.of_instruments(scope);
-  std::erase_if(orders, [](Order* o) {
+  return s.of_instruments(scope, [](const Order* o) {
     int tif = o->time_in_force;
-    return tif != TimeInForce::DAY_ && tif != TimeInForce::AT_THE_OPENING_ && tif != TimeInForce::AT_THE_CLOSE_;
+    return tif == TimeInForce::DAY_ || tif == TimeInForce::AT_THE_OPENING_ || tif == TimeInForce::AT_THE_CLOSE_;
   });
-  return orders;
 }
 // `spares`: DAY orders that opt in to extended hours stay.
 inline void expire_day_orders(State& s, Emitter& out, const std::vector<Listing*>& scope, bool spares = false) {
@@ -22,7 +20,17 @@ inline void expire_day_orders(State& s, Emitter& out, const std::vector<Listing*
   };
   if (spares) std::erase_if(orders, goes_on);
   Exodus exodus(s, orders);
-  for (Order* o : orders) expire(s, out, o, CancelReason::END_OF_DAY_);
+  constexpr size_t kNear = 8, kFar = 16;  // how far ahead memory is fetched
+  for (size_t at = 0; at < orders.size(); ++at) {
+    if (at + kFar < orders.size()) {
+      prefetch_whole(orders[at + kFar]);
+      const Order* near = orders[at + kNear];
+      prefetch(near->name + 1);
+      near->next.prefetch(1);
+      near->prev_open.prefetch(1);
+    }
+    expire(s, out, orders[at], CancelReason::END_OF_DAY_);
+  }
 }
 // Begins an instrument's next day, from its closing price.
 inline void roll_over(State& s, Emitter& out, Listing& l) {

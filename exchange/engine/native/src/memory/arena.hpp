@@ -22,10 +22,11 @@ class Arena {
  private:
   [[gnu::cold, gnu::noinline]] void grow(size_t size) {
     while (size > static_cast<size_t>(limit_ - next_)) {
-      region_.take(kHugePage);
-      limit_ += kHugePage;
+      region_.take(kStep);
+      limit_ += kStep;
     }
   }
+  static constexpr size_t kStep = 1 << 16;
   Region region_{2};
   uint8_t *next_ = begin(), *limit_ = begin();
 };

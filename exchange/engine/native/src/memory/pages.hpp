@@ -11,9 +11,11 @@
 #include <type_traits>
 #include <utility>
 
+#include "memory/prefaulter.hpp"
+
 namespace lockstep {
 
-inline constexpr size_t kHugePage = 2 << 20;
+constexpr size_t whole_huge_pages(size_t size) { return (size + kHugePage - 1) / kHugePage * kHugePage; }
 
 // Addresses that begin a huge page; `size` is a multiple of kHugePage.
 inline uint8_t* map_pages(size_t size, int protection, int flags) {
@@ -28,10 +30,12 @@ inline uint8_t* map_pages(size_t size, int protection, int flags) {
 inline void* take_pages(size_t size) {
   uint8_t* at = map_pages(size, PROT_READ | PROT_WRITE, 0);
   madvise(at, size, MADV_HUGEPAGE);  // a wish: it holds without
+  Prefaulter::request(at, size);
   return at;
 }
 inline void give_pages(void* at, size_t size) {
-  if (at) munmap(at, size);
+  Prefaulter::cancel(at, size);
+  munmap(at, size);
 }
 
 // A fixed number of plain objects, all bytes zero.
@@ -67,7 +71,7 @@ class ZeroedArray {
 
  private:
   static bool is_small(size_t size) { return size * sizeof(T) < kHugePage; }
-  static size_t bytes(size_t size) { return (size * sizeof(T) + kHugePage - 1) / kHugePage * kHugePage; }
+  static size_t bytes(size_t size) { return whole_huge_pages(size * sizeof(T)); }
   T* at_;
   size_t size_;
 };

@@ -43,7 +43,7 @@ class Pool {
   static void ask_ahead(const T* at) {
     if constexpr (sizeof(T) <= 256) prefetch_whole(at + 8);
   }
-  static constexpr size_t kBytesMax = 4 * kHugePage;
+  static constexpr size_t kBytesMax = kHugePage / 4;  // well within what the region has touched ahead
   struct Free {
     Free* next;
   };

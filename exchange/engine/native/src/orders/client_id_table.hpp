@@ -67,22 +67,21 @@ class ClientIdTable {
     last_.alone_count = 0;
     last_.in_group = nullptr;
     bool is_found = false;
-    each_slot(
-        key, [&](Bucket & b, int slot) __attribute__((always_inline)) {
-          if (b.tags[slot] & kGrouped) {
-            Group& g = groups_[b.places[slot]];
-            if (g.stem != stem_of(key)) return false;
-            if (g.places[digit_of(key)])
-              is_found = true;
-            else
-              last_.in_group = &g.places[digit_of(key)];
-          } else if (uint64_t other = key_at(b.places[slot]); other == key) {
-            is_found = true;
-          } else if (stem_of(other) == stem_of(key) && last_.alone_count < kAloneMax) {
-            last_.alone[last_.alone_count++] = {&b, slot};
-          }
-          return false;
-        });
+    each_slot(key, [&](Bucket& b, int slot) __attribute__((always_inline)) {
+      if (b.tags[slot] & kGrouped) {
+        Group& g = groups_[b.places[slot]];
+        if (g.stem != stem_of(key)) return false;
+        if (g.places[digit_of(key)])
+          is_found = true;
+        else
+          last_.in_group = &g.places[digit_of(key)];
+      } else if (uint64_t other = key_at(b.places[slot]); other == key) {
+        is_found = true;
+      } else if (stem_of(other) == stem_of(key) && last_.alone_count < kAloneMax) {
+        last_.alone[last_.alone_count++] = {&b, slot};
+      }
+      return false;
+    });
     return is_found;
   }
   [[gnu::always_inline]] void put(uint64_t key, uint32_t place) {
@@ -240,11 +239,7 @@ class ClientIdTable {
   }
   [[gnu::noinline]] void grow(Table& t, size_t no) {
     uint32_t size = t.size > 1 ? 2 * t.size : 32 + no % 32;
-    if (!slab_ || used_ + size > slab_->size()) {
-      constexpr size_t page = kHugePage / sizeof(Bucket);
-      slab_ = std::make_shared<Slab>((size_t{16} * size / page + 1) * page);
-      used_ = 0;
-    }
+    if (!slab_ || used_ + size > slab_->size()) begin_slab(size);
     auto old_slab = std::exchange(slabs_[no], slab_);
     Bucket* old = std::exchange(t.buckets, slab_->begin() + std::exchange(used_, used_ + size));
     for (uint32_t at = 0, end = std::exchange(t.size, size); at < end; ++at) {
@@ -256,6 +251,16 @@ class ClientIdTable {
     }
   }
 
+  // Each slab is made one turn early, which gives the prefaulter time. So the first has small pages.
+  void begin_slab(size_t table_size) {
+    constexpr size_t page = kHugePage / sizeof(Bucket);
+    size_t slab_size = (16 * table_size / page + 1) * page;
+    if (!next_slab_) next_slab_ = std::make_shared<Slab>(page / 8);
+    if (next_slab_->size() < table_size) next_slab_ = std::make_shared<Slab>(slab_size);
+    slab_ = std::exchange(next_slab_, std::make_shared<Slab>(slab_size));
+    used_ = 0;
+  }
+
   mutable Search last_{};
   std::array<Table, kTables> tables_;
   std::array<Bucket, kTables> first_buckets_{};  // a small engine needs no slab
@@ -263,7 +268,7 @@ class ClientIdTable {
   // much the same order each time, so a slab empties, and is freed, as a whole.
   using Slab = ZeroedArray<Bucket>;
   std::array<std::shared_ptr<Slab>, kTables> slabs_;
-  std::shared_ptr<Slab> slab_;
+  std::shared_ptr<Slab> slab_, next_slab_;
   size_t used_ = 0;
   Region group_region_{2};
   Group* groups_ = reinterpret_cast<Group*>(group_region_.begin());

@@ -1,9 +1,8 @@
 // The names that members give: used cl_ord_ids of the day and what came of each (R10.1).
 #pragma once
 
-#include <unordered_map>
-
 #include "memory/arena.hpp"
+#include "memory/split_map.hpp"
 #include "orders/client_id_table.hpp"
 #include "records.gen.hpp"
 
@@ -197,9 +196,9 @@ class Names {
   }
   // How many scopes other than 0 have this name for an order, and its record if one has.
   std::pair<size_t, const Remembered*> in_scopes(uint32_t member_id, std::string_view name) const {
-    auto found = scoped_.find(NameKey(member_id, name).key);
-    if (found == scoped_.end()) return {};
-    auto [count, places] = found->second;
+    const Scoped* found = scoped_.find(NameKey(member_id, name).key);
+    if (!found) return {};
+    auto [count, places] = *found;
     const Remembered* only = count == 1 ? memory(places) : nullptr;
     if (only && (only->member_id != member_id || only->name() != name)) return {};
     return {count, only};
@@ -270,9 +269,11 @@ class Names {
   }
   [[gnu::noinline]] void count_scoped(const Remembered* r, int more) {
     if (!r->scope() || !is_naming(r->outcome)) return;
-    auto at = scoped_.try_emplace(NameKey(r->member_id, r->name()).key).first;
-    at->second.places ^= static_cast<uint32_t>(place_of(r));
-    if (!(at->second.count += static_cast<uint32_t>(more))) scoped_.erase(at);
+    uint64_t key = NameKey(r->member_id, r->name()).key;
+    Scoped& scoped = scoped_[key];
+    scoped.places ^= static_cast<uint32_t>(place_of(r));
+    scoped.count += static_cast<uint32_t>(more);
+    if (!scoped.count) scoped_.erase(key);
   }
   static size_t whole_units(size_t size) { return (size + kUnit - 1) / kUnit * kUnit; }
   [[gnu::always_inline]] void* room(size_t size) {
@@ -299,7 +300,7 @@ class Names {
   struct Scoped {
     uint32_t count, places;  // the exclusive or of the places, which is the place if there is one
   };
-  std::unordered_map<uint64_t, Scoped> scoped_;  // by the key of the name in scope 0
+  SplitMap<Scoped> scoped_;  // by the key of the name in scope 0
   uint64_t free_[64] = {};  // lists of free places by size in units, linked through order_id
 };
 

@@ -1,9 +1,8 @@
 // R10.4: the keys of orders' earlier client ids that outlived the id window.
 #pragma once
 
-#include <unordered_map>
-
 #include "book/order.hpp"
+#include "memory/split_map.hpp"
 
 namespace lockstep {
 
@@ -19,13 +18,13 @@ class EarlierIds {
   }
   // 0 = none.
   uint64_t order_id(uint64_t key) const {
-    auto found = by_key_.find(key);
-    return found == by_key_.end() ? 0 : found->second;
+    const uint64_t* found = by_key_.find(key);
+    return found ? *found : 0;
   }
   template <class F>
   void each_of(const Order* o, F&& f) const {
     if (o->has_earlier_ids)
-      for (uint64_t key : of_order_.at(o->order_id)) f(key);
+      for (uint64_t key : *of_order_.find(o->order_id)) f(key);
   }
   [[gnu::noinline]] void forget(const Order* o) {
     each_of(o, [&](uint64_t key) { by_key_.erase(key); });
@@ -33,8 +32,8 @@ class EarlierIds {
   }
 
  private:
-  std::unordered_map<uint64_t, std::vector<uint64_t>> of_order_;
-  std::unordered_map<uint64_t, uint64_t> by_key_;
+  SplitMap<std::vector<uint64_t>> of_order_;
+  SplitMap<uint64_t> by_key_;
 };
 
 }  // namespace lockstep

@@ -49,12 +49,17 @@ class MappedFile {
   }
   MappedFile(const MappedFile&) = delete;
   MappedFile& operator=(const MappedFile&) = delete;
-  ~MappedFile() { munmap(const_cast<uint8_t*>(data_), size_); }
+  // In steps: one munmap of gigabytes would keep every other thread's mmap and brk waiting.
+  ~MappedFile() {
+    for (size_t at = 0; at < size_; at += kUnmapStep)
+      munmap(const_cast<uint8_t*>(data_) + at, std::min(kUnmapStep, size_ - at));
+  }
 
   const uint8_t* data() const { return data_; }
   size_t size() const { return size_; }
 
  private:
+  static constexpr size_t kUnmapStep = 8 << 20;
   const uint8_t* data_ = nullptr;
   size_t size_ = 0;
 };
