@@ -23,6 +23,7 @@ from statistics import median
 
 from msgspec.structs import replace
 
+from exchange.allocator import keep_memory
 from exchange.api.v1.runtime_service_pb2 import AccessEvent
 from exchange.engine.build import AUTO, build_engine
 from exchange.feeds.market.public_market import MarketImage
@@ -89,8 +90,8 @@ def load_batches(orders, per_entry):
             commands.append(order(member + 1, *terms, time_in_force=how_long, flags=flags))
 
 
-async def _store(name, migrations, where, cleanup):
-    store = Store(name, f"sqlite:///{where}/{name}.sqlite")
+async def _store(name, migrations, where, cleanup, **options):
+    store = Store(name, f"sqlite:///{where}/{name}.sqlite", **options)
     cleanup.push_async_callback(store.close)
     await store.migrate(migrations)
     return store
@@ -161,10 +162,9 @@ async def _clearing(pages, where, cleanup):
 
 
 async def _orders(pages, where, cleanup):
-    store, catalog = (
-        await _store("orders", orders_schema.MIGRATIONS, where, cleanup),
-        InstrumentCatalog(),
-    )
+    migrations, page_bytes = orders_schema.MIGRATIONS, orders_schema.PAGE_BYTES
+    store = await _store("orders", migrations, where, cleanup, page_bytes=page_bytes)
+    catalog = InstrumentCatalog()
     for page in pages(int(1000 * follower.COLLECT_S)):
         work = partial(write_page, shard=0, catalog=catalog, batches=page)
         await store.write(work, position=_end(page))
@@ -243,6 +243,7 @@ def main():
     if options.against:
         compare(options.against, [*map(str, sizes), *options.consumers], options.turns)
         return
+    keep_memory()  # as a service process does
     with tempfile.TemporaryDirectory() as temporary:
         figures = asyncio.run(measure(Path(temporary), *sizes, options.consumers))
     print(_line(figures | {"all": sum(figures.values())}))

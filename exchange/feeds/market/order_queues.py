@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from enum import IntEnum
 from struct import Struct
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from exchange.engine.port import Engine
 from exchange.engine.reference.snapshot.canonical import decode_state
@@ -90,13 +90,12 @@ class OrderQueues:
             raise CodecError(f"the event batch of entry {batch.head.log_index} is damaged")
         return changes
 
-    def apply_all(self, batches: Sequence[EventBatch]) -> bytes:
-        """Fold several batches and return their packed changes."""
-        changes: list[Any] = list(map(self._native.apply, raws_of(batches)))
-        if None in changes:
-            index = batches[changes.index(None)].head.log_index
-            raise CodecError(f"the event batch of entry {index} is damaged")
-        return b"".join(changes)
+    def apply_all(self, batches: Sequence[EventBatch], *, with_changes: bool = True) -> bytes:
+        """Fold several batches and return their packed changes, if those are wanted."""
+        count, changes = self._native.apply_all(raws_of(batches), with_changes)
+        if count < len(batches):
+            raise CodecError(f"the event batch of entry {batches[count].head.log_index} is damaged")
+        return changes
 
     def displayed(self, instrument_id: int, ts_ns: int = 0) -> bytes:
         """A book as packed additions: bids, then asks, each in priority order."""

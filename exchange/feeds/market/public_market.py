@@ -131,8 +131,8 @@ class PublicMarket:
         self.ts_ns = image.ts_ns
         self.log_index = 0
 
-    def apply(self, batches: Sequence[EventBatch]) -> bytes:
-        """Fold the next batches and return their packed level 3 changes."""
+    def apply(self, batches: Sequence[EventBatch], *, with_changes: bool = True) -> bytes:
+        """Fold the next batches and return their packed level 3 changes, if those are wanted."""
         if not batches:
             return b""
         self.note_position(batches[-1])
@@ -141,7 +141,9 @@ class PublicMarket:
             self.trading_status.on_batch(batch)
         if self._with_levels:
             self.books.on_batches(batches)
-        return b"" if self.queues is None else self.queues.apply_all(batches)
+        if self.queues is None:
+            return b""
+        return self.queues.apply_all(batches, with_changes=with_changes)
 
     def note_position(self, last: EventBatch) -> None:
         """Set `seq`, `ts_ns` and `log_index` to the end of a batch."""

@@ -1,1 +1,1 @@
-"""Process concerns: fail-stop and allocator settings."""
+"""Process concerns: fail-stop, CPU affinity and clock health."""

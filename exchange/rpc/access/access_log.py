@@ -326,15 +326,25 @@ class AccessLog:
                 event.first_command_no = run.first_command_no
                 event.command_count = run.command_count
 
-    def read_packed(self, after: int, limit: int) -> PackedAccessEvents:
-        """The events that `read` would return, in a form that costs a fraction as much."""
+    def read_packed(self, after: int, limit: int, *, native_limit: int = 0) -> PackedAccessEvents:
+        """The events that `read` would return, in a form that costs a fraction as much.
+
+        The native loop's rows are only copied, so they may extend the page to `native_limit`.
+        """
         packer = _Packer()
-        index, after, last_number = self._locate(after, limit)
+        index, after, last_number = self._locate(after, max(limit, native_limit))
         number = after
         while number < last_number:
+            item = self._items[index]
+            is_native = isinstance(item, _PackedCommands)
+            end = last_number if is_native else min(last_number, after + limit)
+            if end <= number:
+                break
             number_before = self._before[index]
-            packer.add(self._items[index], number - number_before, last_number - number_before)
+            packer.add(item, number - number_before, end - number_before)
             number = after + len(packer.rows) // ROW.size
+            if number == end:
+                break
             index += 1
         return packer.page(self.log_id, after + 1)
 

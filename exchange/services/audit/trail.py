@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from array import array
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Any
@@ -10,6 +11,7 @@ import msgspec
 import sqlalchemy as sa
 
 from exchange.model.versions.stored_format import decode_stored
+from exchange.native.topics import FOLD
 from exchange.services.audit import merkle
 from exchange.services.audit.blocks import AuditBlock, mentions
 from exchange.services.audit.forks import Forks, forks_in
@@ -59,13 +61,21 @@ def _index_of(block: AuditBlock) -> tuple[int, int, set[int]]:
     keys = set()
     for field, bits in _BUCKET_BITS.items():
         if field == "log_index":
-            columns: list[Iterable[int]] = [block.outline.log_indexes]
+            columns = [memoryview(array("Q", block.outline.log_indexes))]
         else:
             columns = [values for _, values in mentions(block.batches, field)]
-        buckets = {n >> bits for values in columns for n in values if n}
+        buckets = {bucket for ids in columns for bucket in _buckets(ids, bits)}
         keys |= {index_key(field, bucket << bits) for bucket in buckets}
     times = {batch.head.ts_ns for batch in block.batches} | block.outline.times
     return min(times, default=0), max(times, default=0), keys
+
+
+def _buckets(ids: memoryview, bits: int) -> Iterable[int]:
+    """The different values of a column's ids without their lowest bits. An id of 0 is none."""
+    if FOLD is not None and ids.format == "Q":
+        buckets: list[int] = FOLD.id_buckets(ids.tobytes(), bits)
+        return buckets
+    return {one >> bits for one in ids if one}
 
 
 class TrailWriter:

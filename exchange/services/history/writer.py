@@ -155,7 +155,7 @@ class HistoryWriter:
         self._bytes = 0
 
     def _take(self, batches: Sequence[EventBatch]) -> None:
-        self.market.apply(batches)
+        self.market.apply(batches, with_changes=False)
         for batch in having(batches, ADJUSTING):
             self._adjustments += adjustments_in(batch)
         self._batches += batches

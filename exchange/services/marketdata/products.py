@@ -180,8 +180,8 @@ class MarketProducts(PublicMarket):
                     self.tape.add_marks(number, batch.head.ts_ns, row.mark_price, row.index_price)
 
     def _fold_trading(self, batches: Sequence[EventBatch]) -> None:
-        changes = self.apply(batches)
-        for change in unpack_changes(changes if self.order_updates else b""):
+        changes = self.apply(batches, with_changes=bool(self.order_updates))
+        for change in unpack_changes(changes):
             if change.reference and change.instrument_id in self.order_updates:
                 self.order_updates[change.instrument_id].append(change)
                 self.broadcast.touch("orders", change.instrument_id)

@@ -14,8 +14,8 @@ from exchange.cancellation import cancel_until_done
 from exchange.client.feeds.events import Page
 
 PAGES_AHEAD = 32
-JOINED_BYTES = 1 << 21
-"""A page of this size takes no further one."""
+JOINED_BYTES = 8 << 20
+"""A page of this size takes no further one. A longer transaction rewrites fewer blocks."""
 
 
 async def joined(pages: AsyncGenerator[Page, None]) -> AsyncGenerator[Page, None]:

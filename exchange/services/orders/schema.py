@@ -17,6 +17,9 @@ if TYPE_CHECKING:
     from alembic.operations import Operations
 
 KEYS_AT_ONCE = 4096
+PAGE_BYTES = 16_384
+"""Of a new SQLite file. SQLite spends four system calls on each page that it writes."""
+
 TABLES = sa.MetaData()
 _KEY = sa.BigInteger().with_variant(sa.Integer, "sqlite")  # there, only INTEGER is the row id
 

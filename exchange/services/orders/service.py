@@ -28,12 +28,14 @@ async def run(ctx: Context[Config]) -> None:
     from exchange.services.orders.cold import move_old
     from exchange.services.orders.ownership import claim
     from exchange.services.orders.rewinding import rewind_orders
-    from exchange.services.orders.schema import DEFERRED, MIGRATIONS
+    from exchange.services.orders.schema import DEFERRED, MIGRATIONS, PAGE_BYTES
     from exchange.services.runtime.cold.mover import ColdMover
 
     if ctx.config.database:
         await ctx.lease()
-    store = await ctx.open_store(MIGRATIONS, ctx.config.database, rewind=None, deferred=DEFERRED)
+    store = await ctx.open_store(
+        MIGRATIONS, ctx.config.database, rewind=None, deferred=DEFERRED, page_bytes=PAGE_BYTES
+    )
     await claim(store, ctx.shard_number, is_sharded=ctx.is_sharded)
     deletes = bool(ctx.config.executed_days)
     mover = await ColdMover.open(ctx, store, moves=not deletes)

@@ -49,6 +49,7 @@ from exchange.services.runtime.edition_defaults import config_under
 from exchange.services.runtime.ipc.directory_lock import place_id
 from exchange.services.runtime.settings import ProcessPlan
 from exchange.services.runtime.shard import Clients, Diverged, Shard
+from exchange.services.runtime.state.bulk import PAGE_BYTES
 from exchange.services.runtime.state.checkpoint import read_checkpoint, write_checkpoint
 from exchange.services.runtime.state.rebuilding import SUFFIX, set_aside
 from exchange.services.runtime.state.rewinding import NOTICES_FILE, OperatorNotices, Rewinds
@@ -288,11 +289,12 @@ class Context(Clients, Generic[C]):
         timeout_s: float | None = None,
         rewind: Rewinder | Literal["start over"] | None = "start over",
         deferred: int = 0,
+        page_bytes: int = PAGE_BYTES,
     ) -> Store:
         """The service's migrated SQL database; SQLite in `data_dir` unless a URL is given.
 
         `rewind` takes it back after a fork or for a rebuild. With None, call `rewind_store`.
-        `deferred` is as for `Store.migrate`.
+        `deferred` is as for `Store.migrate`, and `page_bytes` as for `Store`.
         """
         from exchange.services.runtime.state.shared_notices import keep_sharing
         from exchange.services.runtime.state.store import Store, sqlite_url
@@ -304,6 +306,7 @@ class Context(Clients, Generic[C]):
             url or default,
             {s.number: s.stored for s in self.shards},
             timeout_s=timeout_s or self.settings.database_timeout_s,
+            page_bytes=page_bytes,
         )
         store.on_failure = self.fail
         self.cleanup.push_async_callback(store.close)

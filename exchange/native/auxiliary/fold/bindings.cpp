@@ -34,6 +34,20 @@ Ref parent_hashes(std::string_view level) {
   return py::bytes(hashes.finish());
 }
 
+// `ids` are 64-bit words. Neighbours mostly share a bucket, and need no lookup then.
+Ref id_buckets(std::string_view ids, uint32_t bits) {
+  if (ids.size() % sizeof(uint64_t) || bits >= 64) py::raise(PyExc_ValueError, "ids have 64 bits");
+  std::set<uint64_t> buckets;
+  std::optional<uint64_t> last;
+  for (; !ids.empty(); ids.remove_prefix(sizeof(uint64_t))) {
+    auto id = load<uint64_t>(ids.data());
+    if (!id || id >> bits == last) continue;
+    last = id >> bits;
+    buckets.insert(*last);
+  }
+  return py::list(buckets);
+}
+
 Ref planes(Views batches) {
   history::BytePlanes found;
   bool fine = false;
@@ -95,6 +109,7 @@ PyMethodDef functions[] = {
     py::def<audit::access_records>("access_records", "Packed access events, each serialized."),
     py::def<leaf_hashes>("leaf_hashes", "The leaf hashes of an audit block."),
     py::def<parent_hashes>("parent_hashes", "The next level of a Merkle tree."),
+    py::def<id_buckets>("id_buckets", "The different values of non-zero ids without their lowest bits."),
     py::def<planes>("planes", "The count and length of each group's byte planes, and all of them joined."),
     py::def<watch>("watch", "Feed orders, trades and quotes to surveillance."),
     py::def<tape_rows>("tape_rows", "The prints and newest quotes."),

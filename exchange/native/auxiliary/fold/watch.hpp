@@ -38,7 +38,7 @@ class EventTracker {
  private:
   // A comparison of floats skips a detector only if it is this far from being close.
   static constexpr double kClearly = 1 - 1e-9;
-  static constexpr int64_t kSecond = 1'000'000'000;
+  static constexpr int64_t kMillisecond = 1'000'000, kSecond = 1000 * kMillisecond, kDay = 86'400 * kSecond;
   enum Feature { kOrders, kCancels, kFills, kVolume };
 
   Ref part(const char* name) const { return attribute(parts_, name); }
@@ -175,7 +175,7 @@ class EventTracker {
     check(PyDict_SetItem(orders, order_id_(entry), order));
     if (auto known = sides_.find(trader); known != sides_.end()) known->second |= integer(side_(entry));
     Py_ssize_t at = 0;
-    if (PyObject * first; PyDict_Size(orders) > kept_ && PyDict_Next(orders, &at, &first, nullptr))
+    if (PyObject* first; PyDict_Size(orders) > kept_ && PyDict_Next(orders, &at, &first, nullptr))
       check(PyDict_DelItem(orders, make(first)));
     int64_t seen = integer(order_count_(market));
     if (seen < typical_orders_) order_count_.set(market, ++seen);
@@ -204,7 +204,8 @@ class EventTracker {
     Ref sell = act(sell_account, e.sell, Side::SELL_, buyer);
     if (!(e.buy.flags & OrderFlag::DARK_BOOK_)) append(tape_(market), tuple(buy, sell));
     Ref bid = fill(market, buyer, buy, e.buy), ask = fill(market, seller, sell, e.sell);
-    if (finds_pumps_) call(pump_trade_, market, buyer, seller, buy, sell, e.buy.flags);
+    if (finds_pumps_ && !count_calm_trade(market, buyer, seller, e))
+      call(pump_trade_, market, buyer, seller, buy, sell, e.buy.flags);
     if (!finds_wash_) return;
     if (is_wash) {
       double typical =
@@ -220,6 +221,56 @@ class EventTracker {
           matched_buy_.set(buyer, buy);
       }
     }
+  }
+
+  // `Tracker._pump_trade` for a trade that only adds to running sums. False, with nothing changed, for any other.
+  bool count_calm_trade(PyObject* market, PyObject* buyer, PyObject* seller, const Trade& e) const {
+    if (integer(underlying_id_(market))) return true;
+    PyObject* buyer_totals = totals_today(buyer);
+    PyObject* seller_totals = totals_today(seller);
+    PyObject* watch = pump_(market);
+    if (!buyer_totals || !seller_totals || watch == Py_None || (e.buy.flags & OrderFlag::DARK_BOOK_)) return false;
+    if (size(early_buyers_(watch)) && ts_ns_ < integer(dump_end_ns_(watch))) return false;
+    PyObject* bursts = bursts_(watch);
+    PyObject* window = window_(bursts);
+    if (!size(window)) return false;
+    PyObject* second = item(window, size(window) - 1);
+    if (ts_ns_ / kSecond > integer(second_number_(second))) return false;
+    bool is_buy = e.aggressor == Side::BUY_;
+    if (is_buy && ts_ns_ >= integer(quiet_until_ns_(bursts)) && may_have_risen(market, item(window, 0), e.price))
+      return false;
+    add_to(bought_, buyer_totals, e.qty);
+    add_to(sold_, seller_totals, e.qty);
+    if (is_buy) count_purchase(bursts, second, e.qty);
+    return true;
+  }
+
+  // Null if the trader has not traded today.
+  PyObject* totals_today(PyObject* trader) const {
+    PyObject* days = days_(trader);
+    if (!size(days)) return nullptr;
+    PyObject* last = item(days, size(days) - 1);
+    return integer(day_(last)) == ts_ns_ / kDay ? last : nullptr;
+  }
+
+  // Whether a price may be high enough, against the window's first second, for `BurstDetector._burst`.
+  bool may_have_risen(PyObject* market, PyObject* first_second, int64_t price) const {
+    double start = real(second_price_(first_second));
+    auto now = static_cast<double>(i128{price} - integer(price_offset_(market)));
+    return start <= 0 || now >= start * (1 + pump_rise_bp_ / 10'000) * kClearly;
+  }
+
+  void count_purchase(PyObject* bursts, PyObject* second, int64_t qty) const {
+    add_to(second_qty_, second, qty);
+    int64_t ms = ts_ns_ / kMillisecond;
+    if (ms == integer(last_buy_ms_(bursts))) return;
+    last_buy_ms_.set(bursts, ms);
+    add_to(second_orders_, second, 1);
+    add_to(window_orders_, bursts, 1);
+  }
+
+  static void add_to(const Slot& field, PyObject* object, int64_t amount) {
+    field.set(object, Ref(PyNumber_Add(field(object), make(amount))));
   }
 
   int64_t main_of(PyObject* account) const {
@@ -317,7 +368,10 @@ class EventTracker {
         if (is_passive) return;
         Py_ssize_t from = std::max<Py_ssize_t>(size(fills) - kept_, 0);
         from = first_since(fills, from, ts_ns_ - ignition_run_ns_);
-        return run_of_.set(trader, call(run_, extended(fills, act, from)));
+        if (Py_REFCNT(run) > 1 || Py_REFCNT(fills) > 1 || size(run_exits_(run)))
+          return run_of_.set(trader, call(run_, extended(fills, act, from)));
+        check(PyList_SetSlice(fills, 0, from, nullptr));  // nothing else has the run, so it needs no copy
+        return append(fills, act);
       }
       int64_t last = integer(price_(item(fills, size(fills) - 1)));
       if (move_bp(market, side, integer(price_(first)), last) >= ignition_move_bp_)
@@ -335,6 +389,10 @@ class EventTracker {
   bool finds_ignition_ = is_true(part("finds_ignition")), finds_pumps_ = is_true(part("finds_pumps"));
   Ref act_ = part("Act"), order_ = part("Order"), run_ = part("Run");
   Ref trader_ = part("Trader"), market_ = part("Market");
+  Ref day_totals_ = part("DayTotals");
+  Ref pump_watch_ = part("PumpWatch");
+  Ref burst_detector_ = part("BurstDetector");
+  Ref second_ = part("Second");
   Ref stuffing_ = attribute(part("stuffing"), "on_cancel");
   Ref spoofing_cancel_ = attribute(part("spoofing"), "on_cancel");
   Ref spoofing_fill_ = attribute(part("spoofing"), "on_fill");
@@ -355,13 +413,14 @@ class EventTracker {
   double bait_distance_bp_ = limit("bait_distance_bp"), bait_ratio_ = limit("bait_ratio");
   double bait_share_ = limit("bait_share"), wash_share_ = limit("wash_share");
   double ignition_move_bp_ = limit("ignition_move_bp");
+  double pump_rise_bp_ = limit("pump_rise_bp");
   int64_t bait_age_ns_ = limit_ns("bait_age_s"), ignition_run_ns_ = limit_ns("ignition_run_s");
   bool wash_same_member_ = is_true(attribute(limits_, "wash_same_member"));
 
   Slot ts_of_{act_, "ts_ns"}, order_id_{act_, "order_id"}, side_{act_, "side"};
   Slot price_{act_, "price"}, qty_{act_, "qty"}, is_passive_{act_, "is_passive"};
   Slot entry_{order_, "entry"}, leaves_{order_, "leaves"}, is_near_{order_, "is_near"};
-  Slot typical_{order_, "typical"}, run_fills_{run_, "fills"};
+  Slot typical_{order_, "typical"}, run_fills_{run_, "fills"}, run_exits_{run_, "exits"};
   Slot owner_{trader_, "owner"}, active_ns_{trader_, "active_ns"}, orders_{trader_, "orders"};
   Slot fills_{trader_, "fills"}, volume_{trader_, "volume"}, volume_ns_{trader_, "volume_ns"};
   Slot bait_{trader_, "bait"}, flipped_{trader_, "flipped"}, run_of_{trader_, "run"};
@@ -370,6 +429,13 @@ class EventTracker {
   Slot price_offset_{market_, "price_offset"}, bid_{market_, "bid"}, ask_{market_, "ask"};
   Slot order_count_{market_, "order_count"}, log_size_{market_, "log_size"};
   Slot tape_{market_, "tape"}, traders_{market_, "traders"}, principal_{market_, "principal"};
+  Slot underlying_id_{market_, "underlying_id"}, pump_{market_, "pump"}, days_{trader_, "days"};
+  Slot day_{day_totals_, "day"}, bought_{day_totals_, "bought"}, sold_{day_totals_, "sold"};
+  Slot bursts_{pump_watch_, "bursts"}, early_buyers_{pump_watch_, "buyers"}, dump_end_ns_{pump_watch_, "dump_end_ns"};
+  Slot window_{burst_detector_, "window"}, window_orders_{burst_detector_, "orders"};
+  Slot last_buy_ms_{burst_detector_, "last_buy_ms"}, quiet_until_ns_{burst_detector_, "quiet_until_ns"};
+  Slot second_number_{second_, "number"}, second_price_{second_, "price"};
+  Slot second_orders_{second_, "orders"}, second_qty_{second_, "qty"};
 
   int64_t minute_end_ns_ = 0, sweep_seq_ = 0, seq_ = 0, ts_ns_ = -1;
   Ref ts_;

@@ -1,6 +1,7 @@
 // A hash table for integer ids.
 #pragma once
 
+#include <concepts>
 #include <cstdint>
 #include <deque>
 #include <utility>
@@ -21,6 +22,7 @@ class IdTable {
     if (values_.size() * 3 > slots_.size())
       for (const Slot& slot : std::exchange(slots_, std::vector<Slot>(slots_.size() * 2)))
         if (slot.value) slots_[place(slot.id)] = slot;
+    __builtin_prefetch(&slots_[hash(static_cast<uint64_t>(id) + kIdsAhead) & (slots_.size() - 1)]);
     Slot& slot = slots_[place(id)];
     if (slot.value) return *slot.value;
     if (free_.empty()) free_.push_back(&values_.emplace_back());
@@ -47,6 +49,9 @@ class IdTable {
   }
 
  private:
+  // New ids mostly count up, so an insertion fetches the slot of a later one.
+  static constexpr uint64_t kIdsAhead = 8;
+
   // One bucket of the table. An id of 0 marks it as free.
   struct Slot {
     int64_t id = 0;
@@ -54,7 +59,7 @@ class IdTable {
   };
 
   // Ids that count up fill a cache line of slots before they move to another.
-  static size_t hash(int64_t id) {
+  static size_t hash(std::integral auto id) {
     auto bits = static_cast<uint64_t>(id);
     return ((bits >> 2) * 0x9E3779B97F4A7C15ull >> 32) ^ (bits & 3);
   }

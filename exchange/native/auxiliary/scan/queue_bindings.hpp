@@ -19,6 +19,15 @@ void each_row(std::string_view data, auto&& visit) {
 
 inline Ref apply(OrderQueues& self, std::string_view raw) { return self.apply(raw) ? packed(self.changes) : none(); }
 
+// Returns how many of the batches were sound, and their changes if those are wanted.
+inline Ref apply_all(OrderQueues& self, py::Views batches, int with_changes) {
+  std::vector<BookChange> changes;
+  size_t count = 0;
+  for (; count < batches.size() && self.apply(batches[count]); ++count)
+    if (with_changes) changes.insert(changes.end(), self.changes.begin(), self.changes.end());
+  return py::tuple(count, packed(changes));
+}
+
 inline Ref displayed(OrderQueues& self, int64_t instrument_id, int64_t ts_ns) {
   return packed(self.displayed(instrument_id, ts_ns));
 }
@@ -103,6 +112,7 @@ inline Ref split_blocks(std::string_view blocks, size_t most) {
 
 inline PyMethodDef methods[] = {
     py::def<apply>("apply", "Fold a batch and return its book changes."),
+    py::def<apply_all>("apply_all", "Fold batches up to the first damaged one."),
     py::def<displayed>("displayed", "One book as additions in priority order."),
     py::def<position>("position", "Where a displayed order stands."),
     py::def<save>("save", "The last reference and all orders."),

@@ -26,7 +26,12 @@ from exchange.model.batches.batch import EventBatch, having, raws_of
 from exchange.model.batches.event_scan import Kinds
 from exchange.services.runtime.cluster.connections import STANDBY, ClusterConnection, log
 
-BUFFER_BYTES = 32 << 20
+BUFFER_BYTES = 128 << 20
+"""Some seconds at the top rate, so that a reader stays while it writes a file or a checkpoint."""
+
+LEAD_BYTES = 8 << 20
+"""How far the stream is read ahead of its fastest reader."""
+
 PAGE_BYTES = 2 << 20
 """A reader that is behind gets so much at a time, and keeps the event loop meanwhile."""
 
@@ -212,7 +217,7 @@ class SharedEventStream:
                     if self._task is not asyncio.current_task():
                         return
                     self._add(page)
-                    while self._readers and self._lead() > BUFFER_BYTES // 4:
+                    while self._readers and self._lead() > min(LEAD_BYTES, BUFFER_BYTES // 4):
                         self._taken.clear()
                         await self._taken.wait()
         except ClientError as error:

@@ -62,6 +62,7 @@ class LocalFiles:
 
     def __init__(self, root: Path) -> None:
         self.root = root.absolute()
+        self._durable_folders: set[Path] = set()
 
     def names(self, table: str) -> list[str]:
         found = (str(path.relative_to(self.root)) for path in self.root.glob(f"{table}/*/*"))
@@ -73,12 +74,15 @@ class LocalFiles:
     def write(self, name: str, data: bytes) -> None:
         """Create or replace a file, atomically and durably."""
         path = self.root / name
-        new_folders = () if path.exists() else path.parents[1:3]
-        path.parent.mkdir(parents=True, exist_ok=True)
+        if not path.parent.exists():
+            self._durable_folders.discard(path.parent)
+            path.parent.mkdir(parents=True, exist_ok=True)
         with new_file(path, partial=self.root / ".partial") as file:
             file.write(data)
-        for folder in new_folders:
-            fsync_directory(folder)
+        if path.parent not in self._durable_folders:
+            for folder in path.parents[1:3]:
+                fsync_directory(folder)
+            self._durable_folders.add(path.parent)
 
     def move(self, name: str, new_name: str) -> None:
         """Rename a file, durably."""

@@ -42,6 +42,12 @@ _REVISIONS = kinds_of(TradeBusted, TradeCorrected)
 _TERMS = kinds_of(e.TermsChanged)
 _FEES, _FUNDINGS = kinds_of(TradeFees), kinds_of(FundingFixed)
 _RISING = ("seq", "ts", "order_id", "first_order_id", "trade_id", "first_trade_id")
+_SPREAD = ("order_qty", "leaves_qty", "bid_qty", "ask_qty")
+"""Columns with too many different values for a dictionary."""
+
+_ROWS_AT_ONCE = 16_384
+_PLANE_PAGE_BYTES_MIN = 8192
+_PLANE_PAGES_MAX = 256
 _SCALES = ("price_decimals", "price_offset", "qty_decimals")
 _ORDER_EVENTS = (e.Accepted, e.Rejected, e.Canceled, e.Replaced, e.Expired, e.Restated, e.Triggered)
 _ORDER_WORDS = {
@@ -82,8 +88,7 @@ def to_parquet(table: pa.Table) -> bytes:
     encodings = {name: "DELTA_BINARY_PACKED" for name in table.column_names if name in _RISING}
     if "cl_ord_id" in table.column_names:
         encodings["cl_ord_id"] = "DELTA_BYTE_ARRAY"
-    plain = {*encodings, "data", "order_qty", "leaves_qty"}
-    page_per_plane = {"write_batch_size": 1, "data_page_size": 8192}
+    plain = {*encodings, "data", *_SPREAD}
     sink = pa.BufferOutputStream()
     with pq.ParquetWriter(
         sink,
@@ -94,11 +99,19 @@ def to_parquet(table: pa.Table) -> bytes:
         write_statistics=[name for name in ("seq", "ts", "symbol") if name in table.column_names],
         write_page_checksum=True,
         store_schema=False,
-        **(page_per_plane if "data" in table.column_names else {}),
+        **_page_options(table),
     ) as writer:
         writer.write_table(table)
         writer.add_key_value_metadata({FORMAT_KEY: b"1"})
     return bytes(sink.getvalue())
+
+
+def _page_options(table: pa.Table) -> dict[str, int]:
+    """Byte planes compress best with a page each, unless they are short for their table."""
+    if "data" not in table.column_names:
+        return {"write_batch_size": _ROWS_AT_ONCE}
+    page_bytes = max(_PLANE_PAGE_BYTES_MIN, table.nbytes // _PLANE_PAGES_MAX)
+    return {"write_batch_size": 1, "data_page_size": page_bytes}
 
 
 def from_parquet(data: bytes, what: str = "a history file") -> pa.Table:

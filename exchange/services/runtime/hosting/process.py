@@ -16,6 +16,7 @@ from typing import Any
 import msgspec
 import uvloop
 
+from exchange.allocator import keep_memory
 from exchange.cancellation import cancel_until_done, leaving_no_tasks
 from exchange.config.start_faults import ALARM, MISCONFIGURED, is_configuration_error
 from exchange.errors import OperatorFault
@@ -132,6 +133,7 @@ def run_host(
             await stop_in_time(host)
 
     raise_open_files()
+    keep_memory()
     uvloop.run(leaving_no_tasks(main()))
 
 

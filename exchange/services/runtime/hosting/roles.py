@@ -12,8 +12,8 @@ FEEDS = ("marketdata", "itch")
 CONSUMERS = ("history", "audit", "surveillance", "clearing", "kafka", "reporting")
 """No order or sign-in waits for these. The costliest come first; they are dealt out in turn."""
 
-CONSUMER_NICE = 1
-"""A higher value starves them under load, and makes no order faster."""
+CONSUMER_NICE = 6
+"""Just below a node's Python threads. A much higher value would starve them under load."""
 
 CONSUMER_PROCESSES_MAX = 4
 FEED_CORES = 2

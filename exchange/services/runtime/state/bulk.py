@@ -25,15 +25,20 @@ _SIZES = (256, 64, 16, 4, 1)
 CACHE_KIB = 65_536
 """Holds an index page for every busy account, and a long transaction until its commit."""
 
+PAGE_BYTES = 4096
+"""SQLite's default page size."""
+
 WAL_PAGES = 8192
-"""A checkpoint copies a page once, however many transactions have changed it since the last."""
+"""Pages of PAGE_BYTES between checkpoints. One copies a page once, however often it has changed."""
 
 
 def expect_many_rows(db: sa.Connection) -> None:
     """Give SQLite room for transactions of megabytes. Every commit is still synced."""
     if db.dialect.name == "sqlite" and not db.info.get("has_room"):
         db.exec_driver_sql(f"PRAGMA cache_size = -{CACHE_KIB}")
-        db.exec_driver_sql(f"PRAGMA wal_autocheckpoint = {WAL_PAGES}").close()
+        page_bytes = db.exec_driver_sql("PRAGMA page_size").scalar_one()
+        wal_pages = WAL_PAGES * PAGE_BYTES // page_bytes
+        db.exec_driver_sql(f"PRAGMA wal_autocheckpoint = {wal_pages}").close()
         db.info["has_room"] = True
 
 

@@ -9,6 +9,7 @@ import zlib
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -24,6 +25,7 @@ from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
 from exchange.model.versions.stored_format import check_format
 from exchange.redaction import conceal
+from exchange.services.runtime.state.bulk import PAGE_BYTES
 from exchange.services.runtime.state.commit_count import CommitCount, CommitLoss, WriterCommits
 from exchange.services.runtime.state.moved_files import move_id_of
 from exchange.services.runtime.state.shared_files import FILES
@@ -70,6 +72,7 @@ class Store:
     """A service's SQL database, with migrations and its position in the event stream.
 
     Transactions run off the event loop: writes in order on one thread, reads beside them.
+    `page_bytes` is the page size of a new SQLite file. An existing file keeps its own.
 
     Attributes:
         probe_engine: keeps a connection for health checks, which must not wait for a free one.
@@ -88,10 +91,11 @@ class Store:
         on_stored: Mapping[int, Callable[[Position], None]] | None = None,
         *,
         timeout_s: float = TIMEOUT_S,
+        page_bytes: int = PAGE_BYTES,
     ) -> None:
         self.name = name
-        self.engine = _engine(name, url, timeout_s)
-        self.probe_engine = _engine(name, url, min(timeout_s, PROBE_TIMEOUT_S))
+        self.engine = _engine(name, url, timeout_s, page_bytes)
+        self.probe_engine = _engine(name, url, min(timeout_s, PROBE_TIMEOUT_S), page_bytes)
         self.on_failure: Callable[[StoreUnavailable], None] = lambda _: None
         self.on_gap: Callable[[int, int], None] = lambda *_: None
         self.marks: dict[str, int] = {}
@@ -471,7 +475,7 @@ def _set_patience(db: sa.Connection, seconds: float) -> None:
         connection.patience_s = seconds
 
 
-def _engine(name: str, address: str | sa.URL, timeout_s: float) -> sa.Engine:
+def _engine(name: str, address: str | sa.URL, timeout_s: float, page_bytes: int) -> sa.Engine:
     try:
         url = sa.make_url(address)
         if "@" in f"{url.host}{url.database}" and url.password:  # the rest would show as the host
@@ -493,7 +497,7 @@ def _engine(name: str, address: str | sa.URL, timeout_s: float) -> sa.Engine:
             f"{name}.database needs {error.name}: {install_hint('postgres')}"
         ) from error
     if is_sqlite:
-        sa.event.listen(engine, "connect", _configure_sqlite)
+        sa.event.listen(engine, "connect", partial(_configure_sqlite, page_bytes))
         sa.event.listen(engine, "begin", lambda db: db.exec_driver_sql("BEGIN"))
     elif engine.dialect.driver == "psycopg":
         from exchange.services.runtime.state.postgres import set_deadlines
@@ -502,7 +506,8 @@ def _engine(name: str, address: str | sa.URL, timeout_s: float) -> sa.Engine:
     return engine
 
 
-def _configure_sqlite(connection: Any, _record: object) -> None:
+def _configure_sqlite(page_bytes: int, connection: Any, _record: object) -> None:
     connection.isolation_level = None  # the driver's own BEGIN leaves out DDL and SELECT
+    connection.execute(f"PRAGMA page_size={page_bytes}")  # first: the journal mode fixes it
     for pragma in ("journal_mode=WAL", "synchronous=FULL", "foreign_keys=ON", "busy_timeout=30000"):
         connection.execute(f"PRAGMA {pragma}")

@@ -44,7 +44,7 @@ class Burst(msgspec.Struct, frozen=True):
     strength: float
 
 
-class _Second(msgspec.Struct, array_like=True, gc=False):
+class Second(msgspec.Struct, array_like=True, gc=False):
     """The first price and the aggressive buying of one second."""
 
     number: int
@@ -57,10 +57,11 @@ class BurstDetector(msgspec.Struct):
     """Compares the last WINDOW_S of an instrument's aggressive buying with its usual minute.
 
     Purchases within one millisecond count as one order, so trades need no order ids.
-    Its size is constant, and msgspec can store it.
+    Its size is constant, and msgspec can store it. The native extension's watch.hpp does the same
+    as `add` for a trade that begins no second and cannot complete a burst.
     """
 
-    window: list[_Second] = []
+    window: list[Second] = []
     orders: int = 0
     last_buy_ms: int = -1
     quiet_until_ns: int = 0
@@ -83,7 +84,7 @@ class BurstDetector(msgspec.Struct):
         if not window or number > window[-1].number:
             while window and window[0].number <= number - WINDOW_S:
                 self._retire(window.pop(0))
-            window.append(_Second(number, float(price)))
+            window.append(Second(number, float(price)))
         if not is_buy:
             return None
         window[-1].qty += qty
@@ -97,7 +98,7 @@ class BurstDetector(msgspec.Struct):
             return None
         return self._burst(limits, ts_ns, price, factor)
 
-    def _retire(self, second: _Second) -> None:
+    def _retire(self, second: Second) -> None:
         """Move a second from the window into the usual rates."""
         if second.number // 60 != self.last_minute:
             kept = 1 - 1 / USUAL_MINUTES

@@ -1,8 +1,8 @@
 """Track each trader's orders and fills, and call the detectors that they concern.
 
-The native extension mirrors `_order`, `_trade` and `_bbo` on the same objects, and calls the same
-detectors, but only where they can have an effect. Change its watch.hpp along with these methods,
-and when a detector's first conditions change.
+The native extension mirrors `_order`, `_trade`, `_pump_trade` and `_bbo` on the same objects, and
+calls the same detectors, but only where they can have an effect. Change its watch.hpp along with
+these methods, and when a detector's first conditions change.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ from exchange.services.surveillance.detection import (
     stuffing,
     wash,
 )
+from exchange.services.surveillance.detection.bursts import BurstDetector, Second
 from exchange.services.surveillance.detection.relatives import RelatedTrader, RelatedTraders
 from exchange.services.surveillance.detection.state import (
     BUY,
@@ -34,9 +35,11 @@ from exchange.services.surveillance.detection.state import (
     MOST,
     Act,
     Alert,
+    DayTotals,
     Finding,
     Market,
     Order,
+    PumpWatch,
     Run,
     Trader,
 )
@@ -108,6 +111,7 @@ class Tracker:
             report=self._raise,
             add_trader=self._trader,
             **{one.__name__: one for one in (Act, Order, Run, Trader, Market)},
+            **{one.__name__: one for one in (DayTotals, PumpWatch, BurstDetector, Second)},
             front_running=front_running,
             ignition=ignition,
             spoofing=spoofing,

@@ -67,3 +67,13 @@ async def test_an_older_node_ignores_the_request_for_packed_events():
 
     async with aclosing(read_access_events(Link(), {})) as pages:
         assert await anext(pages) == log.read(2, 99)
+
+
+def test_only_the_native_loops_rows_extend_a_page():
+    log = mixed()
+    first_native = log.count - 8  # six such rows, and then two events
+    for after, count in ((0, 1), (first_native, 6), (first_native + 6, 1)):
+        page = log.read_packed(after, 1, native_limit=99)
+        assert list(unpacked(page)) == log.read(after, count)
+    page = log.read_packed(first_native, 1, native_limit=4)
+    assert list(unpacked(page)) == log.read(first_native, 4)

@@ -179,3 +179,20 @@ def test_the_mornings_of_a_liquid_instrument_are_no_bursts_in_trades_alone():
             assert not detector.add(limits, ts_ns, price, 100, is_buy=chance.random() < 0.6)
     assert len(detector.window) <= WINDOW_S
     assert msgspec.json.decode(msgspec.json.encode(detector), type=BurstDetector) == detector
+
+
+@pytest.mark.parametrize("step", [0, 2])
+def test_trades_within_one_second_leave_the_state_of_the_python_code(step, monkeypatch):
+    market = calm()
+    for number in range(200):
+        taker = "buy" if number % 5 else "sell"
+        trade(market, f"crowd{number % 3}", "early", 10 + number, 1000 + number * step, taker=taker)
+        market.advance("400us" if number % 50 else "1s")
+    batches = market.drain().batches
+    watching = Monitor(Thresholds())
+    alerts = watching.feed(batches)
+    assert any(alert.pattern == "pump" for alert in alerts) == bool(step)
+    monkeypatch.setattr(monitor, "FOLD", None)
+    plain = Monitor(Thresholds())
+    assert plain.feed(batches) == alerts
+    assert plain.save() == watching.save()

@@ -10,7 +10,7 @@ ROUNDS = 50
 
 MAKE_AND_FREE = f"""
 import resource, sys
-from exchange.node.process.allocator import keep_memory
+from exchange.allocator import keep_memory
 if sys.argv[1] == "keep" and not keep_memory():
     sys.exit("no mallopt")
 def round():

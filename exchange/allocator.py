@@ -2,7 +2,7 @@
 
 A batch of events or an answer is a few hundred kilobytes, made and freed for every entry: by
 default that is mapped, faulted in, cleared and unmapped each time, which cost as much as writing it
-to the event index.
+to the event index. A service's pages of events, columns and rows are larger still.
 """
 
 from __future__ import annotations
