@@ -84,7 +84,11 @@ NO_TURN = Fault(
     "RESOURCE_EXHAUSTED",
     "TOO_MANY_AT_ONCE",
     "the calls before it took all the time; send many orders in an order session",
+    retry_after_s=0.1,
 )
+
+LATE_TIMER_S = 0.1
+"""A timer that fires so late shows that the client's own event loop is overloaded."""
 
 CLIENT_CLOSED = Fault("CANCELLED", "CLIENT_CLOSED", "the client was closed before the answer")
 
@@ -433,7 +437,10 @@ class Caller:
                 raise
             raise attempts.give_up(CLIENT_CLOSED) from None
         except TimeoutError:
+            is_overloaded = asyncio.get_running_loop().time() > attempts.send_by + LATE_TIMER_S
             why = why_unreached(await self._route.problem(), has_tls=self._has_tls)
+            if is_overloaded and self._route.is_ready:
+                raise attempts.give_up(NO_TURN) from None
             raise attempts.give_up(self._not_reached(why)) from None
         except NeverConnects as reason:
             raise attempts.give_up(self._not_reached(str(reason))) from None

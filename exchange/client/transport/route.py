@@ -274,6 +274,11 @@ class ClusterRoute:
         ):  # an order channel would stay there
             self._go(self._home())
 
+    @property
+    def is_ready(self) -> bool:
+        """Whether the current line is connected."""
+        return self.current.channel.get_state() is grpc.ChannelConnectivity.READY
+
     async def ready(self, deadline: float) -> None:
         """Return once the current line is connected.
 

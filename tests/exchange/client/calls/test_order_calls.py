@@ -12,6 +12,7 @@ from exchange.client import (
     InvalidRequestError,
     NotFoundError,
     OutcomeUnknownError,
+    OverloadedError,
     PermissionDeniedError,
     RefusedError,
     UnavailableError,
@@ -183,6 +184,18 @@ async def test_stopped_exchange_raises_unavailable(venue: Venue, loop_clock: Clo
         with pytest.raises(UnavailableError) as gone:
             await loop_clock.fast_forward(client.submit_order("ABC", "buy", 1, "1"), step_s=1)
     assert gone.value.reason == "NOT_REACHED"
+
+
+async def test_a_client_too_busy_to_connect_in_time_reports_overload(
+    venue: Venue, loop_clock: Clock
+) -> None:
+    async with AsyncClient(venue.endpoint, member="alice", timeout=5) as client:
+        sending = asyncio.create_task(client.submit_order("ABC", "buy", 1, "1"))
+        await asyncio.sleep(0)
+        loop_clock.advance(6)
+        with pytest.raises(OverloadedError) as busy:
+            await sending
+    assert (busy.value.reason, busy.value.fault.retry_after_s) == ("TOO_MANY_AT_ONCE", 0.1)
 
 
 async def test_a_client_outlives_a_restart(venue: Venue, alice: AsyncClient) -> None:
