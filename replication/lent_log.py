@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Sequence
 
+from replication.loop_thread import run_at_full_priority
 from replication.native_port import GrantLoop, NativeWire
 from replication.protocol.native_grant import GrantProgress, NativeGrant
 from storage.journal import LmdbJournal
@@ -27,6 +28,7 @@ class LentLog:
     def begin(self, grant: NativeGrant, wires: Sequence[NativeWire | None]) -> LentLog:
         """Hand the log and the grant's links over. A link that is gone ends the grant at once."""
         self._loop.begin(grant, list(wires), self._journal.lend())
+        self._loop.extend_wal(self._journal.wal_stripes)
         self._journal.after_checkpoint(self._checkpointed)
         return self
 
@@ -41,7 +43,7 @@ class LentLog:
 
     def run(self) -> list[tuple[int, bytes]]:
         """Serve until the grant ends; return the unwritten entries. Raises DiskFaultError."""
-        return self._journal.on_disk(self._loop.run)
+        return self._journal.on_disk(run_at_full_priority, self._loop.run)
 
     def finish(self, unwritten: list[tuple[int, bytes]]) -> None:
         """Make all entries of the grant durable, once the replica has adopted them."""
@@ -53,4 +55,5 @@ class LentLog:
         if free_lap is None:
             self.end("a disk fault")  # the journal's next append raises it
         else:
+            self._loop.extend_wal(self._journal.wal_stripes)
             self._loop.free_lap(free_lap)

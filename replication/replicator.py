@@ -355,8 +355,12 @@ class Replicator(GuardedReplica):
             return None
         lent = LentLog(loop, lendable.journal)
 
-        def start(grant: NativeGrant) -> LentLog:
-            return lent.begin(grant, [lendable.wire(*link) for link in grant.links])
+        def start(grant: NativeGrant) -> LentLog | None:
+            wires = [lendable.wire(*link) for link in grant.links]
+            # The loop would find a gap where an Append is still on its way to the replica.
+            if not leads and not all(wire.is_reader_idle() for wire in wires if wire):
+                return None
+            return lent.begin(grant, wires)
 
         with self._lock:
             is_busy = self._is_held_back or self._is_pruning or self._writer.has_queued

@@ -37,7 +37,7 @@ Sealed record (little-endian), 12 bytes and the body
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import reduce
 from typing import Final
 
@@ -100,6 +100,11 @@ def corruption(file: str, database: str, key: str, what: str) -> CorruptionError
 def u64_key(number: int) -> bytes:
     """Encode an index or sequence (0 to 2**64 - 1) as a key."""
     return _U64.pack(number)
+
+
+def u64_keys(first: int, last: int) -> Iterator[bytes]:
+    """The keys of the numbers from `first` to `last`, inclusive."""
+    return map(_U64.pack, range(first, last + 1))
 
 
 def key_u64(key: bytes) -> int:

@@ -7,9 +7,11 @@ means. The sequencer appends, and only what `append` has returned for may be ack
               (`storage.wal`)                         (`storage.log_table`)
 
 An LMDB commit takes two flushes, so small appends go to the write-ahead log (WAL), which takes one.
-When a lap (one pass over half of the WAL file) is full, a background thread checkpoints it to LMDB
-while appends continue in the other half. A large append goes straight to LMDB, together with all
-pending entries. Startup recovers from the WAL any entries missing from LMDB.
+When a lap (one pass over half of the WAL file) ends, a background thread checkpoints it to LMDB
+while appends continue in the other half. A lap ends with the half's first stripe, so checkpoints
+are small. If the last checkpoint is late, it goes on in the stripes by which the file has grown
+under load (`storage.wal_growth`). A large append goes straight to LMDB, after all pending entries.
+Startup recovers from the WAL any entries missing from LMDB.
 
 Invariants
     - indexes are contiguous from `first_index` to `last_index`;
@@ -20,9 +22,9 @@ Invariants
     - what is noted as committed is never removed from the end.
 
 Threads: only the writer thread may call `append`, `truncate_suffix`, `delete_prefix`, `begin_after`
-and `close`; any thread may read. The checkpoint thread never writes the WAL. The writer collects
-its result before reusing that half of the WAL; a disk fault fails the next append. While the writer
-lends the WAL to the native loop, any one thread at a time may `adopt` what that has written.
+and `close`; any thread may read. The checkpoint thread also grows the WAL, but never writes a lap.
+The writer collects its result before reusing that half; a disk fault fails the next append. While
+the writer lends the WAL to the native loop, any one thread at a time may `adopt` what that wrote.
 """
 
 from __future__ import annotations
@@ -36,21 +38,34 @@ from typing import Final, NamedTuple, TypeVar, TypeVarTuple
 from storage.env import LmdbEnv
 from storage.errors import StorageError
 from storage.format import corruption, next_chain_digest
-from storage.log_table import DATABASE, LogTable, Records
+from storage.log_table import DATABASE, LogTable, RecordRun, Records
 from storage.meta import LmdbMeta
 from storage.pacing import background_thread
 from storage.tail_doubt import TailDoubt, add_doubt
-from storage.wal import LAP_BYTES, WAL_FILE, Lap, WriteAheadLog, inspect_wal, read_live, read_wal
+from storage.wal import (
+    LAP_BYTES,
+    WAL_FILE,
+    Lap,
+    WriteAheadLog,
+    read_live,
+    read_wal,
+    read_wal_with_end,
+)
+from storage.wal_growth import WalGrowth
 
 T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
 
 LAP_ENTRIES: Final = 1024
-"""Maximum entries per WAL lap; they stay in memory until checkpointed to LMDB."""
+"""Maximum entries of a WAL lap for each stripe; they stay in memory until checkpointed to LMDB."""
 
 SHORT_BYTES: Final = LAP_BYTES // 4
 """Larger appends bypass the WAL: it would save few flushes and write all data twice."""
 
+CHECKPOINT_BYTES: Final = 1 << 20
+"""Most of one LMDB commit of a checkpoint, since a long flush would delay those of the WAL."""
+
+_CHECKPOINT_ENTRIES: Final = 4096
 _INDEX_MAX: Final = (1 << 64) - 1
 _COMMITTED = struct.Struct("<Q")
 _RECORD = struct.Struct("<QI")
@@ -91,20 +106,21 @@ class LmdbJournal(LogTable):
             DiskFaultError: the write-ahead log cannot be written.
         """
         path = env.path / WAL_FILE
-        lap = wal_of(env)  # read before LMDB, so that a concurrent checkpoint hides no entry
-        self._waiting: dict[int, bytes] = {}  # records not yet known to be in LMDB
-        self._moving: Records = []  # the previous lap's records, being checkpointed
+        # It is read before LMDB, so that a concurrent checkpoint hides no entry.
+        lap, is_end_proven = (read_live(path), True) if env.readonly else read_wal_with_end(path)
+        self._pending = RecordRun(_INDEX_MAX, [])  # records not yet known to be in LMDB
+        self._moving = 0  # how many of them are of the previous lap, and being checkpointed
         self._moved: Future[None] | None = None
         self._mover = background_thread("journal")
-        self._stored = _INDEX_MAX  # newest index in LMDB
+        self._growth = WalGrowth(env.path)
         super().__init__(env)
-        self._stored = self._last_index
+        self._pending = RecordRun(self._last_index + 1, [])
         records, digest, committed = follow_up(lap, self._last_index, self._last_digest, env)
         if records:
-            self._take(records, digest, committed)
+            self._take([record for _, record in records], digest, committed)
         self._wal: WriteAheadLog | None = None
         if not env.readonly:
-            if lap.number and not inspect_wal(path).is_end_proven:
+            if lap.number and not is_end_proven:
                 add_doubt(LmdbMeta(env), TailDoubt(self._last_index))
             self._wal = self.on_disk(WriteAheadLog, path, lap)
             if records and lap.before:
@@ -124,20 +140,34 @@ class LmdbJournal(LogTable):
         """
         if not entries:
             return
-        records, digest = self._sealed(entries)
-        size = _COMMITTED.size
-        for _, record in records:
-            size += _RECORD.size + len(record)
-        if len(records) > LAP_ENTRIES or size > SHORT_BYTES:
-            self._settle(records, digest, committed)
+        run, digest = self._sealed(entries)
+        count = len(run.records)
+        size = _COMMITTED.size + count * _RECORD.size + sum(map(len, run.records))
+        if count > LAP_ENTRIES or size > SHORT_BYTES:
+            self._settle(run.records, digest, committed)
+            self._grow_for(run.records)
             return
-        if self._in_lap + len(records) > LAP_ENTRIES or not self._log.has_room(size):
+        if self._ends_lap(count, size):
             self._join()
             self.on_disk(self._log.begin_anew)
             self._move()
         self._env.refuse_after_fault()
-        self.on_disk(self._log.append, encode_append(records, committed))
-        self._take(records, digest, committed)
+        body = encode_append(list(enumerate(run.records, run.first)), committed)
+        self.on_disk(self._log.append, body)
+        self._take(run.records, digest, committed)
+
+    def allow_wal_growth(self, reserve: int) -> None:
+        """Let the WAL grow under load, as long as `reserve` bytes stay free on the disk.
+
+        Releases up to 0.5.0 take a grown file for damaged. `close` shrinks it, but a crash does
+        not, so allow this only when the node can no longer go back to one of those.
+        """
+        self._growth.reserve = reserve
+
+    @property
+    def wal_stripes(self) -> int:
+        """How many stripes of its half a lap may use. The number only rises during a loan."""
+        return self._log.stripes
 
     def note_durable(self) -> None:
         """Mark the last append as durable, so that damage to it is not taken for a torn write.
@@ -162,7 +192,7 @@ class LmdbJournal(LogTable):
         self._log.move_to(lap, frames, end)
         if is_new:
             self._move()
-        self._take(list(enumerate(records, self._last_index + 1)), digest, committed)
+        self._take(records, digest, committed)
         return is_new
 
     def take_back(self) -> None:
@@ -180,7 +210,7 @@ class LmdbJournal(LogTable):
     @property
     def checkpointed_index(self) -> int:
         """The entries up to this one are in LMDB, so deleting them does not touch the WAL."""
-        return self._stored
+        return self._pending.first - 1
 
     def truncate_suffix(self, first_removed: int, quarantine_dir: Path, reason: str) -> Path | None:
         """Quarantine and remove the entries from `first_removed` on; return the file, if any.
@@ -192,12 +222,13 @@ class LmdbJournal(LogTable):
             self.settle()
             self.on_disk(self._log.wipe)
         path = super().truncate_suffix(first_removed, quarantine_dir, reason)
-        self._stored = min(self._stored, self._last_index)
+        if self.checkpointed_index > self._last_index:
+            self._pending = RecordRun(self._last_index + 1, [])
         return path
 
     def delete_prefix(self, before: int) -> None:
         """Durably delete the entries below `before`, checkpointing the WAL first if needed."""
-        if self._stored + 1 < before <= self._last_index + 1:
+        if self._pending.first < before <= self._last_index + 1:
             self.settle()
         super().delete_prefix(before)
 
@@ -205,7 +236,7 @@ class LmdbJournal(LogTable):
         """Discard all entries and restart the log after the snapshot at `index`."""
         self._join()
         super().begin_after(index, chain_digest)
-        self._stored, self._waiting = index, {}
+        self._pending = RecordRun(index + 1, [])
         self._leave_checkpointed_lap()
 
     def settle(self) -> None:
@@ -213,11 +244,13 @@ class LmdbJournal(LogTable):
         self._settle([], self._last_digest, 0)
 
     def close(self) -> None:
-        """Checkpoint to LMDB if possible, and close the write-ahead log."""
+        """Checkpoint to LMDB if possible, and shrink and close the write-ahead log."""
         if self._wal is None:
             return
         try:
             self.settle()
+            if self._wal.stripes > 1 and not self._wal.is_lent:
+                self.on_disk(self._wal.wipe)
         except StorageError:
             pass  # full or failed disk: the entries are still durable in the WAL
         finally:
@@ -226,7 +259,11 @@ class LmdbJournal(LogTable):
 
     @property
     def _in_lap(self) -> int:
-        return len(self._waiting) - len(self._moving)
+        return len(self._pending.records) - self._moving
+
+    @property
+    def _is_next_lap_free(self) -> bool:
+        return self._moved is None or self._moved.done()
 
     @property
     def _log(self) -> WriteAheadLog:
@@ -234,60 +271,94 @@ class LmdbJournal(LogTable):
             raise StorageError(f"{self._env.path} is open for reading only")
         return self._wal
 
+    # exchange/native/loop/log/wal_framer.hpp has the same rule.
+    def _ends_lap(self, count: int, size: int) -> bool:
+        """Whether an append of so many entries and bytes belongs in the next lap."""
+        stripes = 1 if self._is_next_lap_free else self._log.stripes
+        has_too_many = self._in_lap + count > stripes * LAP_ENTRIES
+        return has_too_many or self._log.stripes_needed(size) > stripes
+
     # Checkpoint the lap that has just ended in the background. Its half is reused after `_join`.
     def _move(self) -> None:
-        self._moving = list(self._waiting.items())
-        self._moved = self._mover.submit(self._checkpoint, self._moving, self.committed_index)
+        log = self._log
+        run = RecordRun(self._pending.first, self._pending.records.copy())
+        self._moving = len(run.records)
+        filled = max(log.previous_lap_bytes / log.stripe_bytes, self._moving / LAP_ENTRIES)
+        stripes = self._growth.after_lap(log.stripes, filled)
+        self._moved = self._mover.submit(self._checkpoint, run, self.committed_index, stripes)
 
-    def _checkpoint(self, records: Records, committed: int) -> None:
-        if records:
-            self._put(records, committed)
+    def _checkpoint(self, run: RecordRun, committed: int, stripes: int) -> None:
+        for part in run.parts(CHECKPOINT_BYTES, _CHECKPOINT_ENTRIES):
+            self._put(part, committed if part.last == run.last else min(committed, part.last))
         self.on_disk(self._log.prepare_next_lap)
+        self._grow(stripes)
 
-    # Wait for the checkpoint. Concurrent readers always find an entry because of the order: commit
-    # to LMDB, advance `_stored`, then remove it from `_waiting`.
+    # The native loop cannot append straight to LMDB, so its frames must hold such entries.
+    def _grow_for(self, records: list[bytes]) -> None:
+        size = _COMMITTED.size + _RECORD.size + max(map(len, records))
+        needed = self._log.stripes_needed(size, in_new_lap=True)
+        stripes = self._growth.after_large_append(self._log.stripes, needed)
+        if stripes > self._log.stripes:
+            self._moved = self._mover.submit(self._grow, stripes)
+
+    # On a disk that is nearly full the file stays as it is, and the next lap tries again.
+    def _grow(self, stripes: int) -> None:
+        log = self._log
+        while log.stripes < stripes and self.on_disk(self._growth.has_room, log.stripe_bytes):
+            if not self.on_disk(log.grow):
+                return
+
+    # Wait for the checkpoint. Concurrent readers always find an entry, because it is committed to
+    # LMDB before `_pending` is replaced.
     def _join(self) -> None:
         if self._moved is None:
             return
         self._moved.result()
-        if self._moving:
-            self._stored = self._moving[-1][0]
-        self._waiting = {at: one for at, one in self._waiting.items() if at > self._stored}
-        self._moving, self._moved = [], None
+        first, records = self._pending
+        self._pending = RecordRun(first + self._moving, records[self._moving :])
+        self._moving = 0
+        self._moved = None
 
-    # Write all pending records and `records` to LMDB in one transaction.
-    def _settle(self, records: Records, digest: bytes, committed: int) -> None:
+    # Write all pending records to LMDB, and `records` in one transaction with the last of them.
+    def _settle(self, records: list[bytes], digest: bytes, committed: int) -> None:
         self._join()
-        records = [*self._waiting.items(), *records]
-        if not records:
+        if not self._pending.records and not records:
             return
         committed = max(committed, self.committed_index)
-        self._put(records, committed)
-        self._stored, self._committed = records[-1][0], committed
-        self._last_index, self._last_digest = records[-1][0], digest
-        self._waiting = {}
+        parts = list(self._pending.parts(CHECKPOINT_BYTES, _CHECKPOINT_ENTRIES))
+        newest = parts.pop() if parts else self._pending
+        for part in parts:
+            self._put(part, min(self.committed_index, part.last))
+            self._pending = RecordRun(part.last + 1, self._pending.records[len(part.records) :])
+        run = RecordRun(newest.first, newest.records + records)
+        self._put(run, committed)
+        self._pending = RecordRun(run.last + 1, [])
+        self._committed = committed
+        self._last_index = run.last
+        self._last_digest = digest
         self._leave_checkpointed_lap()
 
     def _leave_checkpointed_lap(self) -> None:
         self.on_disk(self._log.begin_anew)
         self.on_disk(self._log.prepare_next_lap)
 
-    def _take(self, records: Records, digest: bytes, committed: int) -> None:
-        self._waiting.update(records)
+    def _take(self, records: list[bytes], digest: bytes, committed: int) -> None:
+        self._pending.records.extend(records)
         self._committed = max(committed, self.committed_index)
-        self._last_index, self._last_digest = records[-1][0], digest
+        self._last_index = self._pending.last
+        self._last_digest = digest
 
     def _record(self, index: int) -> tuple[bytes, bytes]:
-        record = self._waiting.get(index)
-        if record is None:
+        first, records = self._pending
+        if not first <= index < first + len(records):
             return super()._record(index)
-        return self._env.records.decode_log(record, index, self._env.file)
+        return self._env.records.decode_log(records[index - first], index, self._env.file)
 
     def _slice(self, start: int, end: int) -> Records:
-        waiting, stored = self._waiting, self._stored  # in this order: see `_join`
-        if start <= stored:
-            return super()._slice(start, min(end, stored + 1))
-        return [(index, waiting[index]) for index in range(start, end) if index in waiting]
+        first, records = self._pending
+        if start < first:
+            return super()._slice(start, min(end, first))
+        return list(enumerate(records[start - first : end - first], start))
 
     def on_disk(self, write: Callable[[*Ts], T], *arguments: *Ts) -> T:
         """Call a function that writes the WAL; its OSError becomes a DiskFaultError."""
@@ -359,6 +430,6 @@ def find_records(content: bytes, index: int) -> Iterator[bytes]:
     at = content.find(sign)
     while 0 <= at <= len(content) - _RECORD.size:
         _, size = _RECORD.unpack_from(content, at)
-        if size <= LAP_BYTES:
+        if size <= max(LAP_BYTES, len(content) // 2):
             yield content[at + _RECORD.size : at + _RECORD.size + size]
         at = content.find(sign, at + 1)

@@ -19,9 +19,13 @@ bytes chain digest. The committed index is the key `committed_index` (u64) of th
 from __future__ import annotations
 
 import struct
+from bisect import bisect_right
+from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
+from itertools import accumulate
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 import lmdb
 
@@ -37,6 +41,7 @@ from storage.format import (
     next_chain_digest,
     seal,
     u64_key,
+    u64_keys,
     unseal,
 )
 from storage.log_records import HOLE, LogRecord, entry_range, patch_records
@@ -51,6 +56,8 @@ TAIL_ENTRIES_CHECKED: Final = 64
 
 _SLICE_BYTES: Final = 4 * 1024 * 1024  # longest stretch read in one read transaction
 _SLICE_ENTRIES: Final = 4096
+_BULK_BYTES: Final = 128 * 1024  # most of one call to LMDB, so that `paced` can pause in between
+_BULK_ENTRIES: Final = 256
 BASE_KEY: Final = u64_key(0)
 BASE = struct.Struct("<Q16s")
 COMMITTED_KEY: Final = b"committed_index"
@@ -59,6 +66,27 @@ _COMMITTED = struct.Struct("<Q")
 
 Records = list[tuple[int, bytes]]
 """Encoded log records by index, in order."""
+
+
+class RecordRun(NamedTuple):
+    """Encoded log records at consecutive indexes, from `first` on."""
+
+    first: int
+    records: list[bytes]
+
+    @property
+    def last(self) -> int:
+        return self.first + len(self.records) - 1
+
+    def parts(self, bytes_max: int, entries_max: int) -> Iterator[RecordRun]:
+        """Split it into runs within both limits, except where one record is larger."""
+        start = 0
+        while records := self.records[start : start + entries_max]:
+            if sum(map(len, records)) > bytes_max:
+                count = bisect_right(list(accumulate(map(len, records))), bytes_max)
+                del records[max(count, 1) :]
+            yield RecordRun(self.first + start, records)
+            start += len(records)
 
 
 class LogTable:
@@ -150,16 +178,17 @@ class LogTable:
             DiskFaultError: the commit failed; the process must stop.
         """
         if entries:
-            records, digest = self._sealed(entries)
-            self._put(records, max(committed, self.committed_index))
+            run, digest = self._sealed(entries)
+            self._put(run, max(committed, self.committed_index))
             self._committed = max(committed, self.committed_index)
-            self._last_index, self._last_digest = records[-1][0], digest
+            self._last_index = run.last
+            self._last_digest = digest
 
-    def _sealed(self, entries: Sequence[tuple[int, bytes]]) -> tuple[Records, bytes]:
+    def _sealed(self, entries: Sequence[tuple[int, bytes]]) -> tuple[RecordRun, bytes]:
         """Validate and encode the next entries; return the records and the last chain digest."""
         expected = self._last_index
         digest = self._last_digest
-        records: Records = []
+        records: list[bytes] = []
         for index, entry in entries:
             expected += 1
             if index != expected:
@@ -167,16 +196,19 @@ class LogTable:
             if len(entry) > ENTRY_BYTES_MAX:
                 raise ValueError(f"entry {index}: {len(entry)} bytes exceed {ENTRY_BYTES_MAX}")
             digest = next_chain_digest(digest, entry)
-            records.append((index, self._env.records.encode_log(index, digest, entry)))
-        return records, digest
+            records.append(self._env.records.encode_log(index, digest, entry))
+        return RecordRun(self._last_index + 1, records), digest
 
-    def _put(self, records: Records, committed: int) -> None:
+    def _put(self, run: RecordRun, committed: int) -> None:
         """Write records and the commit index in one transaction; durable on return."""
-        with self._env.write(KeyRange(DATABASE, u64_key(records[0][0])), meta.ALL_KEYS) as txn:
-            for index, record in paced(records):
-                if not txn.put(u64_key(index), record, append=True, db=self._db):
+        with self._env.write(KeyRange(DATABASE, u64_key(run.first)), meta.ALL_KEYS) as txn:
+            cursor = txn.cursor(self._db)
+            for part in paced(run.parts(_BULK_BYTES, _BULK_ENTRIES)):
+                items = zip(u64_keys(part.first, part.last), part.records, strict=True)
+                _, added = cursor.putmulti(items, append=True)
+                if added != len(part.records):
                     what = "an entry that is not known is stored at or after this index"
-                    raise corruption(self._env.file, DATABASE, f"index {index}", what)
+                    raise corruption(self._env.file, DATABASE, f"index {part.first}", what)
             if committed:
                 self._note_committed(txn, committed)
 
@@ -275,8 +307,7 @@ class LogTable:
             quarantine_dir, QUARANTINE, header, self._raw(first_removed), self.cipher
         )
         with self._env.write(entry_range(first_removed, header.last_index)) as txn:
-            for index in range(first_removed, header.last_index + 1):
-                txn.delete(u64_key(index), db=self._db)
+            self._delete(txn, first_removed, header.last_index)
             self._last_index = first_removed - 1  # before the commit, as in delete_prefix
             self._last_digest = digest
         return path
@@ -305,8 +336,7 @@ class LogTable:
         first = self.first_index
         with self._env.write(entry_range(0, before - 1)) as txn:
             write_base(self._env, txn, before - 1, digest)
-            for index in range(first, before):
-                txn.delete(u64_key(index), db=self._db)
+            self._delete(txn, first, before - 1)
             # Set before the commit, so that readers report the entry as pruned, not corrupt.
             self._base = (before - 1, digest)
 
@@ -337,6 +367,12 @@ class LogTable:
             self._base = (index, chain_digest)
             self._last_index, self._last_digest = index, chain_digest
         self._committed = index
+
+    def _delete(self, txn: lmdb.Transaction[bytes], first: int, last: int) -> None:
+        delete = partial(txn.delete, db=self._db)
+        for start in paced(range(first, last + 1, _BULK_ENTRIES)):
+            keys = u64_keys(start, min(start + _BULK_ENTRIES - 1, last))
+            deque(map(delete, keys), maxlen=0)  # the loop runs inside the iterators
 
     def _note_committed(self, txn: lmdb.Transaction[bytes], index: int) -> None:
         record = seal(meta.DATABASE, COMMITTED_KEY, _COMMITTED.pack(index))

@@ -498,6 +498,7 @@ MOVED = {
     "exchange.model.batches.event_scan:OLD": "exchange.native.built_from",
     "exchange.model.built_from": "exchange.native.built_from",
     "exchange.model.native": "exchange.native",
+    "exchange.node.process.allocator": "exchange.allocator",
     "exchange.node:AnyNode COLLECT_AFTER EXIT_OK EXIT_REFUSED Node": ".node.composition",
     "exchange.node:SWITCH_INTERVAL_S build_node refuse_busy_port serve": ".node.composition",
     "exchange.node_facts": "exchange.node.data.node_identity",

@@ -16,6 +16,7 @@ from pathlib import Path
 PROC = Path("/proc")
 _CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 _SET_PARENT_DEATH_SIGNAL = 1
+_NICE_MAX = 19
 _AUTOGROUP_TRIES = 50
 _PUNCH_HOLE = 0x02 | 0x01  # FALLOC_FL_PUNCH_HOLE, which needs FALLOC_FL_KEEP_SIZE
 
@@ -124,10 +125,20 @@ def lower_priority(nice: int) -> None:
     With autogroup scheduling, Linux shares the CPU between sessions and `nice` counts only within
     one, so the session gets that value too. In a CPU cgroup, only the process's value counts.
     """
-    level = os.nice(nice)
+    _set_session_nice("self", os.nice(nice))
+
+
+def lower_priority_of(pid: int, nice: int) -> None:
+    """As `lower_priority`, for a child that has just been started in a session of its own."""
+    level = min(os.getpriority(os.PRIO_PROCESS, pid) + nice, _NICE_MAX)
+    os.setpriority(os.PRIO_PROCESS, pid, level)
+    _set_session_nice(str(pid), level)
+
+
+def _set_session_nice(process: str, level: int) -> None:
     for _ in range(_AUTOGROUP_TRIES):
         try:
-            (PROC / "self/autogroup").write_text(str(level))
+            (PROC / f"{process}/autogroup").write_text(str(level))
         except BlockingIOError:  # unprivileged changes are limited to ten a second, system-wide
             time.sleep(0.1)
         except OSError:

@@ -1,9 +1,14 @@
 """Write-ahead log that makes small appends durable with one flush instead of LMDB's two.
 
-A fixed-size file holds, as opaque frames, the appends that `storage.journal` has not yet
+A preallocated file holds, as opaque frames, the appends that `storage.journal` has not yet
 checkpointed to LMDB. Its two halves are used in turn, and one pass over a half is a "lap". A half
 may be overwritten only after its frames are checkpointed, so recovery may need the previous lap as
 well as the current one. A "note" is a marker that records how many frames were durable.
+
+A half begins as one stripe of HALF_BYTES, and can grow by more (`storage.wal_stripes`). A lap goes
+on in those only while the other half is not checkpointed yet. So most laps are short however large
+the file is, and a start reads and rewrites only the stripes that are in use. Releases up to 0.5.0
+refuse a grown file because of its size.
 
     offset  size         half of the file
     0       24           note: 0 frames are durable
@@ -26,7 +31,7 @@ well as the current one. A "note" is a marker that records how many frames were 
     24      n     bytes  body
     24 + n  24           seal: u64 0, u32 12, the salt, u32 n; none up to release 0.4.0
 
-The file is filled at creation, so a flush writes no file system metadata. Each frame is flushed
+A stripe is filled before its use, so a flush writes no file system metadata. Each frame is flushed
 before the next is written, so only the last can be torn, and that one was never acknowledged.
 
 An unreadable frame is damaged, not torn, if a later frame is valid, if a note counts it, or if all
@@ -59,9 +64,11 @@ from storage.errors import RENEW, CorruptionError
 from storage.format import crc32c, crc32c_extend
 from storage.platform import flush_all, flush_data
 from storage.wal_sectors import SECTOR_BYTES, store_checksums, unwritten_sectors
+from storage.wal_stripes import Halves, file_ranges, read_halves, stripes_for
 
 WAL_FILE: Final = "wal"
 HALF_BYTES: Final = 512 * 1024
+"""Size of a half in a new file, and of each stripe by which it grows."""
 
 _MAGIC: Final = 0x4C57414C
 _NOTE = struct.Struct("<IIQQ")
@@ -75,9 +82,12 @@ _FILL_BYTES: Final = 64 * 1024
 """Of one write to a new file. Linux caches a longer one in a large folio, which flushes slower."""
 _CRC_BYTES: Final = 4
 _SALT_BYTES: Final = 8
+_FIRST_READ_STRIPES: Final = 3
+_READ_GROWTH: Final = 6
+_DISK_FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 
 LAP_BYTES: Final = HALF_BYTES - _BEGIN - _FRAME.size - _SEAL.size - _NOTE.size
-"""Largest frame body that fits in an empty lap."""
+"""Largest frame body that fits in an empty lap of a new file."""
 
 LAPS_MADE: Final = 2
 """Number of empty laps written to a new file."""
@@ -124,6 +134,23 @@ class _Frame(NamedTuple):
     number: int
     body: bytes
     end: int
+    parity: int = 0  # of the half in which a stray frame lies
+
+
+class _Scan(NamedTuple):
+    """All that is valid in the halves of a write-ahead log, before it is judged.
+
+    Attributes:
+        lap, before: the newer and the older lap.
+        stray: the sealed frames of any lap that lie behind those two.
+        durable: by lap, how many frames these and the notes prove to have been durable, if any.
+    """
+
+    halves: Halves
+    lap: Lap
+    before: Lap
+    stray: list[_Frame]
+    durable: dict[int, int]
 
 
 def read_wal(path: Path) -> Lap:
@@ -132,55 +159,89 @@ def read_wal(path: Path) -> Lap:
     Raises:
         CorruptionError: a frame that was durable is damaged, or a part of the file is missing.
     """
-    return _read(path, _content(path), HALF_BYTES)
+    return _read(path, _scan(path, HALF_BYTES))
+
+
+def read_wal_with_end(path: Path) -> tuple[Lap, bool]:
+    """As `read_wal`, and whether it is proven that no frame was flushed after those."""
+    scan = _scan(path, HALF_BYTES)
+    return _read(path, scan), _inspect(scan, None).is_end_proven
 
 
 def inspect_wal(path: Path, half_bytes: int = 0) -> WalInspection:
     """Read whatever is valid in a file that nobody writes to. `half_bytes`: as its writer's."""
-    half_bytes = half_bytes or HALF_BYTES
-    content, damage = _content(path), None
+    scan = _scan(path, half_bytes or HALF_BYTES)
     try:
-        _read(path, content, half_bytes)
+        _read(path, scan)
     except CorruptionError as error:
-        damage = error
-    lap, before = _laps(content, half_bytes)
-    frames = {(one.lap, one.number): one for one in _sealed_frames(content, lap.salt)}
+        return _inspect(scan, error)
+    return _inspect(scan, None)
+
+
+def _inspect(scan: _Scan, damage: CorruptionError | None) -> WalInspection:
+    halves, lap, before, stray, durable = scan
+    frames = {(one.lap, one.number): one.body for one in stray}
     for one in (before, lap):
-        for number, body in enumerate(one.bodies, 1):
-            frames[one.number, number] = _Frame(one.number, number, body, 0)
-    start = lap.number % 2 * half_bytes
-    last = _Frame(lap.number, len(lap.bodies), b"", start + lap.end)
-    last = max([last, *frames.values()], key=lambda frame: frame[:2])
-    lacks_durable = max(_durable(content, lap.salt, half_bytes).items(), default=(0, 0)) > last[:2]
-    noted_lap, _ = _read_note(content, last.end, lap.salt) or (0, 0)
-    has_end = noted_lap == last.lap or (_is_legacy(content, lap, half_bytes) and not damage)
+        frames.update(((one.number, number), body) for number, body in enumerate(one.bodies, 1))
+    last = _Frame(lap.number, len(lap.bodies), b"", lap.end, lap.number % 2)
+    last = max([last, *stray], key=lambda frame: frame[:2])
+    lacks_durable = max(durable.items(), default=(0, 0)) > last[:2]
+    noted_lap, _ = _read_note(halves.by_parity[last.parity], last.end, lap.salt) or (0, 0)
+    has_end = noted_lap == last.lap or (_is_legacy(halves, lap) and not damage)
     # A newer lap could have begun only in the other half.
     is_newest = any(one.number and one.number % 2 != last.lap % 2 for one in (lap, before))
-    bodies = [frame.body for frame in sorted(frames.values()) if frame.lap >= last.lap - 1]
+    bodies = [body for (of_lap, _), body in sorted(frames.items()) if of_lap >= last.lap - 1]
     return WalInspection(damage, bodies, has_end and is_newest and not lacks_durable)
 
 
-def _content(path: Path) -> bytes:
-    try:
-        return path.read_bytes()
-    except FileNotFoundError:
-        return b""
+def read_used_stripes(path: Path) -> bytes:
+    """Both halves, damaged or not, up to a few stripes behind the two newest laps' frames."""
+    halves, lap, before, stray, _ = _scan(path, HALF_BYTES)
+    newest = max([lap.number, *(frame.lap for frame in stray)])
+    ends = [lap.end, before.end, *(frame.end for frame in stray if frame.lap >= newest - 1)]
+    used = max(ends) + _FIRST_READ_STRIPES * HALF_BYTES
+    return b"".join(half[:used] for half in halves.by_parity)
 
 
-def _read(path: Path, content: bytes, half_bytes: int) -> Lap:
-    lap, before = _laps(content, half_bytes)
-    durable = _durable(content, lap.salt, half_bytes)
+def _scan(path: Path, stripe_bytes: int) -> _Scan:
+    """Read ever more of the file, until both laps clearly end in what was read."""
+    stripes = _FIRST_READ_STRIPES
+    while True:
+        halves = read_halves(path, stripe_bytes, stripes)
+        stripes *= _READ_GROWTH
+        laps = _laps(halves)
+        if not halves.is_whole_file and not all(_ends_early(halves, lap) for lap in laps):
+            continue
+        lap, before = sorted(laps, key=lambda one: one.number, reverse=True)
+        stray = list(_stray_frames(halves, laps, lap.salt))
+        durable = _durable(halves, laps, lap.salt, stray)
+        lacks_frames = any(durable.get(one.number, 0) > len(one.bodies) for one in laps)
+        if halves.is_whole_file or not (lacks_frames or max(durable, default=0) > lap.number):
+            return _Scan(halves, lap, before, stray, durable)
+
+
+# A write that the disk has lost leaves an earlier note. The stripe behind it would show that.
+def _ends_early(halves: Halves, lap: Lap) -> bool:
+    """Whether a lap ends with its note, at least a stripe before the end of what was read."""
+    half = halves.of_lap(lap.number)
+    noted_lap, _ = _read_note(half, lap.end, lap.salt) or (-1, 0)
+    return noted_lap == lap.number and lap.end <= len(half) - halves.stripe_bytes
+
+
+def _read(path: Path, scan: _Scan) -> Lap:
+    halves, lap, before, _, durable = scan
     _check(path, lap, durable.get(lap.number, 0))
     if (later := max(durable, default=0)) > lap.number:  # that lap lost its first sector
         _check(path, Lap(later, [], _BEGIN), durable[later])
-    if lap.number and len(content) != 2 * half_bytes:
-        raise _corrupt(path, "", f"it has {len(content)} bytes, not {2 * half_bytes}")
+    pair_bytes = 2 * halves.stripe_bytes
+    whole_bytes = max(halves.file_bytes // pair_bytes, 1) * pair_bytes
+    if lap.number and halves.file_bytes != whole_bytes:
+        raise _corrupt(path, "", f"it has {halves.file_bytes} bytes, not {whole_bytes}")
     if not before.number:
         if lap.number > LAPS_MADE or lap.bodies:
             raise _corrupt(path, "", f"of two laps only lap {lap.number} can be read")
         return Lap(0, [], _BEGIN)  # creation of the file was interrupted
-    half = content[lap.number % 2 * half_bytes :][:half_bytes]
-    if not _is_legacy(content, lap, half_bytes) and _is_end_damaged(path, half, lap):
+    if not _is_legacy(halves, lap) and _is_end_damaged(path, halves, lap):
         raise _corrupt(path, f"lap {lap.number}, offset {lap.end}", "its last blocks are damaged")
     if before.number != lap.number - 1:
         return lap
@@ -215,11 +276,14 @@ def _check(path: Path, lap: Lap, durable: int) -> None:
         raise _corrupt(path, where, what)
 
 
-def _is_end_damaged(path: Path, half: bytes, lap: Lap) -> bool:
+def _is_end_damaged(path: Path, halves: Halves, lap: Lap) -> bool:
     """Whether what follows the last valid frame is neither its note nor a torn write."""
+    half = halves.of_lap(lap.number)
+    if lap.end + _NOTE.size > len(half):  # the file has lost its last stripes
+        return True
     if _ends_in_part_of_a_note(half, lap):
         return False
-    unwritten = unwritten_sectors(path, lap.salt, lap.number, half)
+    unwritten = unwritten_sectors(path, lap.salt, lap.number, half, halves.stripe_bytes)
     frames, end = len(lap.bodies), lap.end + _FRAME.size
     if any(lap.end <= at < end for at in unwritten):
         return False
@@ -227,9 +291,12 @@ def _is_end_damaged(path: Path, half: bytes, lap: Lap) -> bool:
     if (of_lap, number) != (lap.number, frames + 1):
         return True
     end += size
-    # A torn write is the last one, so the first sector after its note is still unwritten.
+    if end + _NOTE.size > len(half):
+        return True
+    # A torn write is the last one, so the first sector after its note is still unwritten. But the
+    # next stripe may not have been filled yet.
     beyond = end + _NOTE.size + _left_in_sector(end + _NOTE.size) % SECTOR_BYTES
-    if beyond < len(half) and beyond not in unwritten:
+    if beyond < len(half) and beyond % halves.stripe_bytes and beyond not in unwritten:
         return True
     note_at = half.find(_note(lap.number, frames, lap.salt), lap.end)
     if note_at >= 0:  # the sector in which it ends was written, and the size may be damaged
@@ -251,9 +318,9 @@ def _ends_in_part_of_a_note(half: bytes, lap: Lap) -> bool:
     return has_fields or half.startswith(tuple(checksums), lap.end)
 
 
-def _is_legacy(content: bytes, lap: Lap, half_bytes: int) -> bool:
+def _is_legacy(halves: Halves, lap: Lap) -> bool:
     """Whether a release up to 0.4.0 wrote the lap last, so that it may end without a note."""
-    is_plain = [not any(content[at + _SALTED_NOTE_AT : at + _BEGIN]) for at in (0, half_bytes)]
+    is_plain = [not any(half[_SALTED_NOTE_AT:_BEGIN]) for half in halves.by_parity]
     # Zeros over a salted note and the frames behind it would look like an empty legacy lap.
     return is_plain[lap.number % 2] if lap.bodies else all(is_plain)
 
@@ -264,26 +331,27 @@ def _left_in_sector(at: int) -> int:
 
 def _filler(start: int, end: int) -> bytes:
     """The content of unused space. It varies, so that a zeroed or misplaced sector differs."""
-    return (_FILLER * (end // len(_FILLER) + 1))[start:end]
+    first = start % len(_FILLER)
+    last = first + end - start
+    return (_FILLER * (last // len(_FILLER) + 1))[first:last]
 
 
 def _corrupt(path: Path, where: str, what: str) -> CorruptionError:
     return CorruptionError(str(path), "", where, what=what, action=WAL_ACTION)
 
 
-def _laps(content: bytes, half_bytes: int) -> list[Lap]:
-    """The lap in each half of the file, the newer first."""
-    halves = [content[at : at + half_bytes] for at in (0, half_bytes)]
-    salts = [half[_NOTE.size : _SALTED_NOTE_AT].rstrip(b"\0") for half in halves]
-    for half, salt in zip(halves, salts, strict=True):
+def _laps(halves: Halves) -> list[Lap]:
+    """The lap in each half of the file, the even one first."""
+    salts = [half[_NOTE.size : _SALTED_NOTE_AT].rstrip(b"\0") for half in halves.by_parity]
+    for half, salt in zip(halves.by_parity, salts, strict=True):
         if _read_note(half, _SALTED_NOTE_AT, salt):  # the other half's salt may be damaged
             salts = [salt, salt]
-    laps = list(map(_read_half, halves, salts))
+    laps = list(map(_read_half, halves.by_parity, salts))
     if laps[0].number % 2:  # a misplaced block
         laps[0] = Lap(0, [], _BEGIN, salt=salts[0])
     if not laps[1].number % 2:
         laps[1] = Lap(0, [], _BEGIN, salt=salts[1])
-    return sorted(laps, key=lambda lap: lap.number, reverse=True)
+    return laps
 
 
 def _read_half(half: bytes, salt: bytes) -> Lap:
@@ -312,30 +380,31 @@ def _read_frame(content: bytes, at: int, salt: bytes) -> _Frame | None:
     return _Frame(lap, number, body, end)
 
 
-def _sealed_frames(content: bytes, salt: bytes) -> Iterator[_Frame]:
-    """Every valid frame with a seal, wherever it lies."""
+def _stray_frames(halves: Halves, laps: list[Lap], salt: bytes) -> Iterator[_Frame]:
+    """Every valid frame with a seal, wherever it lies behind the lap of its half."""
     if not salt:
         return
     sign = salt.ljust(_SALT_BYTES, b"\0")
-    for at in _places(content, sign):
-        end = at + _SALT_BYTES + 4
-        size = int.from_bytes(content[end - 4 : end], "little")
-        frame = _read_frame(content, end - _SEAL.size - size - _FRAME.size, salt)
-        if frame and frame.end == end:
-            yield frame
+    for parity, half in enumerate(halves.by_parity):
+        for at in _places(half, sign, laps[parity].end):
+            end = at + _SALT_BYTES + 4
+            size = int.from_bytes(half[end - 4 : end], "little")
+            frame = _read_frame(half, end - _SEAL.size - size - _FRAME.size, salt)
+            if frame and frame.end == end:
+                yield frame._replace(parity=parity)
 
 
-def _durable(content: bytes, salt: bytes, half_bytes: int) -> dict[int, int]:
-    """By lap, how many frames are proven to have been durable, if any."""
+def _durable(halves: Halves, laps: list[Lap], salt: bytes, stray: list[_Frame]) -> dict[int, int]:
     magic = _MAGIC.to_bytes(4, "little")
-    counts = [_read_note(content, at) for at in (0, half_bytes)]
-    counts += [_read_note(content, at - _CRC_BYTES, salt) for at in _places(content, magic)]
-    counts += [(frame.lap, frame.number - 1) for frame in _sealed_frames(content, salt)]
+    counts = [_read_note(half, 0) for half in halves.by_parity]
+    for half, lap in zip(halves.by_parity, laps, strict=True):
+        counts += [_read_note(half, at - _CRC_BYTES, salt) for at in _places(half, magic, lap.end)]
+    counts += [(frame.lap, frame.number - 1) for frame in stray]
     return {lap: frames for lap, frames in sorted(filter(None, counts)) if frames}
 
 
-def _places(content: bytes, sign: bytes) -> Iterator[int]:
-    at = content.find(sign, _BEGIN)
+def _places(content: bytes, sign: bytes, start: int) -> Iterator[int]:
+    at = content.find(sign, start)
     while at >= 0:
         yield at
         at = content.find(sign, at + 1)
@@ -358,13 +427,25 @@ def _read_note(half: bytes, at: int, salt: bytes = b"") -> tuple[int, int] | Non
     return (lap, frames) if half[at : at + _NOTE.size] == _note(lap, frames, salt) else None
 
 
+# A full disk may cause a short write without an error; treat that as a failure.
+def _write_whole(fd: int, data: bytes, at: int) -> None:
+    written = os.pwrite(fd, data, at)
+    if written != len(data):
+        raise OSError(errno.ENOSPC, f"the disk took {written} of {len(data)} bytes")
+
+
+def _fill_new_space(fd: int, start: int, end: int) -> None:
+    for at in range(start, end, _FILL_BYTES):
+        _write_whole(fd, _filler(at, min(at + _FILL_BYTES, end)), at)
+
+
 class WriteAheadLog:
     """WAL writer, for one thread only. Methods that do I/O raise OSError.
 
     Args:
         path: of the file; made when missing.
         found: what `read_wal` found in it; the next frame goes behind that.
-        half_bytes: half the size of the file; 0 = HALF_BYTES.
+        half_bytes: half the size of a new file; 0 = HALF_BYTES.
         proves_tears: if False, it keeps no sector checksums, and a torn write reads as damage.
     """
 
@@ -372,7 +453,9 @@ class WriteAheadLog:
         self, path: Path, found: Lap, half_bytes: int = 0, *, proves_tears: bool = True
     ) -> None:
         self._path, self._proves_tears, self._prepared_lap = path, proves_tears, 0
-        self._half_bytes = half_bytes or HALF_BYTES
+        self._stripe_bytes = half_bytes or HALF_BYTES
+        self._stripes = 1  # of each half
+        self._previous_end = _BEGIN  # of the lap before this one
         self._lap, self._frames, self._end = found.number, len(found.bodies), found.end
         self.is_lent = False  # the other writer may be ahead, so a write here could erase a frame
         self._noted = 0  # frames of this lap counted by the trailing note
@@ -389,9 +472,7 @@ class WriteAheadLog:
             raise
 
     def _create(self) -> None:
-        filler = _filler(0, 2 * self._half_bytes)
-        for at in range(0, len(filler), _FILL_BYTES):
-            self._write(at, filler[at : at + _FILL_BYTES])
+        _fill_new_space(self._fd, 0, 2 * self._stripe_bytes)
         flush_all(self._fd)
         fsync_directory(self._path.parent)
         self._begin_empty_laps()
@@ -400,29 +481,61 @@ class WriteAheadLog:
     # flush failed and the kernel marked it clean. The remains of a torn write prove the tear, so
     # they are erased only after a note is durable, one sector after the other.
     def _rewrite(self) -> None:
-        size, start = self._half_bytes, self._half()
+        lap, end = self._lap, self._end
         note = self._end_note(max(self._frames - 1, 0))
-        split = _left_in_sector(self._end)
-        self._write(start, os.pread(self._fd, self._end, start), note[:split])
+        split = _left_in_sector(end)
+        self._write(lap, 0, self._read(lap, 0, end), note[:split])
         flush_data(self._fd)
         if split < len(note):
-            self._write(start + self._end, note)
+            self._write(lap, end, note)
             flush_data(self._fd)
-        self._write(start, self._head(self._lap))
-        self._write(start + self._end, note, _filler(start + self._end + len(note), start + size))
-        other = size - start
-        half = os.pread(self._fd, size, other)
-        before = _read_half(half, self._salt)
-        kept = bytearray(half[: before.end + _NOTE.size])
-        kept[_NOTE.size : _BEGIN] = self._head(before.number)[_NOTE.size :]  # see `_is_legacy`
-        self._write(other, bytes(kept), _filler(other + len(kept), other + size))
+        file_stripes = stripes_for(os.fstat(self._fd).st_size, 2 * self._stripe_bytes)
+        before, kept = self._read_previous_lap(file_stripes)
+        self._stripes = stripes_for(max(end + len(note), len(kept)), self._stripe_bytes)
+        self._write(lap, 0, self._head(lap))
+        self._write(lap, end, note)
+        self._erase_from(lap, end + len(note))
+        kept[_NOTE.size : _BEGIN] = self._head(before)[_NOTE.size :]  # see `_is_legacy`
+        self._write(lap - 1, 0, bytes(kept))
+        self._erase_from(lap - 1, len(kept))
         flush_data(self._fd)
+        self._cut_unused_stripes()
         self.note_durable()
+
+    def _read_previous_lap(self, file_stripes: int) -> tuple[int, bytearray]:
+        """The number of the lap in the other half, and its bytes up to the end of its note."""
+        stripes = 1
+        while True:
+            half = self._read(self._lap - 1, 0, min(stripes, file_stripes) * self._stripe_bytes)
+            before = _read_half(half, self._salt)
+            noted_lap, _ = _read_note(half, before.end, self._salt) or (-1, 0)
+            if noted_lap == before.number or stripes >= file_stripes:
+                return before.number, bytearray(half[: before.end + _NOTE.size])
+            stripes *= _READ_GROWTH
 
     @property
     def lap(self) -> int:
         """The number of the present lap."""
         return self._lap
+
+    @property
+    def stripes(self) -> int:
+        """How many stripes each half has."""
+        return self._stripes
+
+    @property
+    def stripe_bytes(self) -> int:
+        return self._stripe_bytes
+
+    @property
+    def previous_lap_bytes(self) -> int:
+        """How much of its half the last lap that has ended here took."""
+        return self._previous_end + _NOTE.size
+
+    def stripes_needed(self, size: int, *, in_new_lap: bool = False) -> int:
+        """How many stripes the lap takes with one more body of so many bytes."""
+        start = _BEGIN if in_new_lap else self._end
+        return stripes_for(start + _FRAME.size + size + _SEAL.size + _NOTE.size, self._stripe_bytes)
 
     def lend(self) -> tuple[int, int, int, int, bytes]:
         """For another writer: the descriptor, the lap, its frames, their end, and the salt."""
@@ -431,11 +544,13 @@ class WriteAheadLog:
 
     def move_to(self, lap: int, frames: int, end: int) -> None:
         """Continue behind the frames that another writer has flushed."""
+        if lap != self._lap:
+            self._previous_end = self._end
         self._lap, self._frames, self._end, self._noted = lap, frames, end, 0
 
     def has_room(self, size: int) -> bool:
         """Whether a body of so many bytes fits into what is left of this lap."""
-        return self._end + _FRAME.size + size + _SEAL.size + _NOTE.size <= self._half_bytes
+        return self.stripes_needed(size) <= self._stripes
 
     def append(self, body: bytes, *, flush: bool = True) -> None:
         """Write a frame; durable on return. Without `flush`, a power cut can damage the log."""
@@ -445,9 +560,9 @@ class WriteAheadLog:
         rest = _FRAME.pack(0, len(body), self._lap, number)[_CRC_BYTES:]
         frame = crc32c_extend(crc32c(rest), body).to_bytes(_CRC_BYTES, "little") + rest
         if number == 1:  # with the head of the lap, in one write: they begin in one sector
-            self._write(self._half(), self._head(self._lap), frame, body, note)
+            self._write(self._lap, 0, self._head(self._lap), frame, body, note)
         else:
-            self._write(self._half() + self._end, frame, body, note)
+            self._write(self._lap, self._end, frame, body, note)
         if flush:
             self.flush()
         self._frames = number
@@ -460,7 +575,7 @@ class WriteAheadLog:
     def note_durable(self) -> None:
         """Write a note that marks the last frame as durable; the next frame has the same effect."""
         if self._noted < self._frames and not self.is_lent:
-            self._write(self._half() + self._end, self._end_note(self._frames))
+            self._write(self._lap, self._end, self._end_note(self._frames))
             self._noted = self._frames
 
     def begin_anew(self) -> None:
@@ -476,31 +591,70 @@ class WriteAheadLog:
 
     def prepare_next_lap(self) -> None:
         """Record what the next lap will overwrite. Another thread may, while this lap goes on."""
-        self._prepare_lap(self._lap + 1)
+        changed_stripes = stripes_for(self.previous_lap_bytes, self._stripe_bytes)
+        self._prepare_lap(self._lap + 1, changed_stripes)
+
+    def grow(self) -> bool:
+        """Add a stripe to each half; False if the disk is full.
+
+        The thread that prepares laps may call it while frames are written, also by a borrower.
+        """
+        size = 2 * self._stripes * self._stripe_bytes
+        grown_size = size + 2 * self._stripe_bytes
+        # A flush reports an error once for each descriptor, and the writer of frames must get it.
+        fd = os.open(self._path, os.O_RDWR | os.O_CLOEXEC)
+        try:
+            os.ftruncate(fd, grown_size)  # first, so that a crash leaves whole stripes
+            _fill_new_space(fd, size, grown_size)
+            flush_all(fd)
+            for lap in (0, 1):
+                self._store_checksums(lap, self._stripes)
+        except OSError as error:
+            if error.errno not in _DISK_FULL:
+                raise
+            os.ftruncate(fd, size)
+            return False
+        finally:
+            os.close(fd)
+        self._stripes += 1
+        return True
 
     def wipe(self) -> None:
-        """Durably invalidate both halves. All frames must already be checkpointed."""
+        """Durably empty the file and give it its first size. All frames must be checkpointed."""
         self._begin_empty_laps()
-        start = _BEGIN + _NOTE.size
-        for half in (0, self._half_bytes):  # or a repair could bring the frames back
-            self._write(half + start, _filler(half + start, half + self._half_bytes))
+        self._stripes = 1
+        self._cut_unused_stripes()
+        for lap in (0, 1):  # or a repair could bring the frames back
+            self._erase_from(lap, _BEGIN + _NOTE.size)
         flush_data(self._fd)
         self._prepare_both_laps()
 
-    def _prepare_both_laps(self) -> None:
-        self._prepare_lap(self._lap, used=self._end)
-        self.prepare_next_lap()
+    def _cut_unused_stripes(self) -> None:
+        size = 2 * self._stripes * self._stripe_bytes
+        if os.fstat(self._fd).st_size > size:
+            os.ftruncate(self._fd, size)
+            flush_all(self._fd)
 
-    def _prepare_lap(self, lap: int, used: int = 0) -> None:
-        if self._proves_tears and lap > self._prepared_lap:
-            half = os.pread(self._fd, self._half_bytes, lap % 2 * self._half_bytes)
-            store_checksums(self._path, self._salt, lap, half, used)
+    def _prepare_both_laps(self) -> None:
+        self._prepare_lap(self._lap, self._stripes, used=self._end)
+        self._prepare_lap(self._lap + 1, self._stripes)
+
+    def _prepare_lap(self, lap: int, stripes: int, used: int = 0) -> None:
+        if lap > self._prepared_lap:
+            for stripe in reversed(range(stripes)):  # the first one vouches for the others
+                self._store_checksums(lap, stripe, used)
             self._prepared_lap = lap
+
+    def _store_checksums(self, lap: int, stripe: int, used: int = 0) -> None:
+        if self._proves_tears:
+            start = stripe * self._stripe_bytes
+            content = self._read(lap, start, start + self._stripe_bytes)
+            store_checksums(self._path, self._salt, lap, content, used - start, stripe=stripe)
 
     def _begin_empty_laps(self) -> None:
         for _ in range(LAPS_MADE):
             self._begin_lap()
-            self._write(self._half(), self._head(self._lap), self._end_note(0))
+            self._write(self._lap, 0, self._head(self._lap), self._end_note(0))
         flush_data(self._fd)
 
     def close(self) -> None:
@@ -508,19 +662,28 @@ class WriteAheadLog:
 
     def _begin_lap(self) -> None:
         self._lap += 1
+        self._previous_end = self._end
         self._frames, self._noted, self._end = 0, 0, _BEGIN
 
-    # A full disk may cause a short write without an error; treat that as a failure.
-    def _write(self, at: int, *parts: bytes) -> None:
+    def _read(self, lap: int, start: int, end: int) -> bytes:
+        ranges = file_ranges(lap, start, end, self._stripe_bytes)
+        return b"".join(os.pread(self._fd, size, at) for at, size in ranges)
+
+    def _write(self, lap: int, start: int, *parts: bytes) -> None:
+        """Write at an offset of a lap's half."""
         if self.is_lent:
             raise OSError(errno.EBUSY, "the write-ahead log was lent and did not come back")
         data = b"".join(parts)
-        written = os.pwrite(self._fd, data, at)
-        if written != len(data):
-            raise OSError(errno.EIO, f"the disk took {written} of {len(data)} bytes")
+        done = 0
+        for at, size in file_ranges(lap, start, start + len(data), self._stripe_bytes):
+            _write_whole(self._fd, data[done : done + size], at)
+            done += size
 
-    def _half(self) -> int:
-        return self._lap % 2 * self._half_bytes
+    def _erase_from(self, lap: int, start: int) -> None:
+        end = self._stripes * self._stripe_bytes
+        for at, size in file_ranges(lap, start, end, self._stripe_bytes):
+            self._write(lap, start, _filler(at, at + size))
+            start += size
 
     def _head(self, lap: int) -> bytes:
         plain = (_note(lap, 0) + self._salt).ljust(_SALTED_NOTE_AT, b"\0")

@@ -36,6 +36,9 @@ REPAIR_PERIOD_NS: Final = 250 * MS
 WAL_HALF_BYTES: Final = 32 * 1024
 """Small, so that laps fill and a run is quick."""
 
+GROWN_WAL_STRIPES: Final = 5
+"""In two seeds of five, whose stripes are smaller still."""
+
 _IN_MEMORY: Final = Path("/dev/shm")  # noqa: S108 - only the parent of a private directory
 
 
@@ -63,7 +66,10 @@ class Damage:
             self._key = str(self._top / "master.key")
             master_key(self._key).generate()
         self._patches = ExitStack()
-        self._patches.enter_context(patch.object(wal, "HALF_BYTES", WAL_HALF_BYTES))
+        is_wal_grown = world.seed % 5 in {0, 4}
+        self._wal_stripes = GROWN_WAL_STRIPES if is_wal_grown else 1
+        stripe_bytes = WAL_HALF_BYTES // 4 if is_wal_grown else WAL_HALF_BYTES
+        self._patches.enter_context(patch.object(wal, "HALF_BYTES", stripe_bytes))
         self._patches.enter_context(patch.object(directory.log, "disabled", new=True))
         self._files: dict[str, MaterializedDisk] = {}
         self._repairs: dict[str, DirectoryRepair] = {}
@@ -172,7 +178,9 @@ class Damage:
         node.is_held = True
         # Its own generator, so that a seed's run does not depend on the bytes that LMDB wrote.
         chance = random.Random(self._world.rng.random())
-        files = MaterializedDisk(node.disk, self._top / node.name, self._key, chance, self._checks)
+        path = self._top / node.name
+        stripes = self._wal_stripes
+        files = MaterializedDisk(node.disk, path, self._key, chance, self._checks, stripes=stripes)
         self._files[node.name] = files
         delay_ms = self._world.rng.choice((100, 100, 2_000, 4_000))
         self._world.after(self._world.between(1, delay_ms) * MS, partial(self._boot, node))

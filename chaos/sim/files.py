@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import random
 import shutil
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Final
 from unittest.mock import patch
@@ -51,10 +52,19 @@ class MaterializedDisk:
 
     Attributes:
         hit: the entries that damage may have touched, counted generously.
+
+    With more than one of `stripes`, the write-ahead log has grown, and its checkpoints are late.
     """
 
     def __init__(
-        self, disk: SimDisk, path: Path, key: str, chance: random.Random, checks: InvariantChecks
+        self,
+        disk: SimDisk,
+        path: Path,
+        key: str,
+        chance: random.Random,
+        checks: InvariantChecks,
+        *,
+        stripes: int = 1,
     ) -> None:
         self.path, self.key = path, key
         self._disk, self._chance, self._checks = disk, chance, checks
@@ -64,6 +74,7 @@ class MaterializedDisk:
         with (
             patch.object(journal, "LAP_ENTRIES", chance.choice((8, 40, 1024))),
             DataDirectory.open(running, create=True, cluster_id=CLUSTER_ID, key=key) as data,
+            _late_checkpoints(data.journal, stripes),
         ):
             self._fill(data)
             shutil.copytree(running, path)
@@ -181,6 +192,17 @@ class MaterializedDisk:
         margin = _PAGE_BYTES // 2 if name == WAL else 0  # a frame is lost whole
         near = content[max(start - margin, 0) : start + _PAGE_BYTES + margin]
         return {index for index, stored in self._stored.items() if stored in near}
+
+
+@contextmanager
+def _late_checkpoints(log: journal.LmdbJournal, stripes: int) -> Iterator[None]:
+    if stripes == 1:
+        yield
+        return
+    while log.wal_stripes < stripes:
+        log._log.grow()  # noqa: SLF001 - by itself it grows by the clock
+    with patch.object(journal.LmdbJournal, "_is_next_lap_free", new=False):
+        yield
 
 
 def store_snapshot(disk: SimDisk, store: LmdbSnapshotStore | MemorySnapshotStore) -> None:

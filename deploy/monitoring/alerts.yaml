@@ -281,7 +281,7 @@ groups:
           runbook: docs/reference/monitoring.md#lockstepperpetuals
       - alert: LockstepCriticalAlarm
         expr: |-
-          exchange_alarm{alarm=~"damage|fairness|fence|shards|mirror"} == 1
+          exchange_alarm{alarm=~"replay|damage|fairness|fence|shards|mirror"} == 1
           or exchange_alarm{alarm=~"NO_PRIMARY|COPIES|REGISTER|LOG_DIFFERS_.*|DISK_STALLED"} == 1
           or lockstep_service_alarm{alarm=~"stalled|shard .*"} == 1
           or lockstep_service_alarm{service="clearing", alarm=~"standstill"} == 1
@@ -295,7 +295,8 @@ groups:
         annotations:
           summary: "A critical alarm has been raised for a minute"
           first_action: |-
-            {{- if and (eq $labels.service "") (match "^damage$" $labels.alarm) }}Start every node that may have a copy.
+            {{- if and (eq $labels.service "") (match "^replay$" $labels.alarm) }}Compare the nodes with `exctl digest`, and rebuild one that differs. Check the host's memory.
+            {{- else if and (eq $labels.service "") (match "^damage$" $labels.alarm) }}Start every node that may have a copy.
             {{- else if and (eq $labels.service "") (match "^fairness$" $labels.alarm) }}Set them again with `exctl fairness set`.
             {{- else if and (eq $labels.service "") (match "^fence$" $labels.alarm) }}Start `clearing`, or see `exctl clearing status`.
             {{- else if and (eq $labels.service "") (match "^shards$" $labels.alarm) }}Run `exctl shard settle`.

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from functools import cache
+from typing import TYPE_CHECKING, cast
 
-from exchange.engine.port import ENGINE_NAMES, REFERENCE, Engine
+from exchange.engine.port import ENGINE_NAMES, NATIVE, REFERENCE, Engine
 from exchange.engine.reference.engine import ReferenceEngine
 from exchange.engine.reference.snapshot.canonical import encode_state
 from exchange.engine.reference.state import State
 from exchange.errors import OperatorFault
 from exchange.model.versions.rules_version import parse_rules
 from exchange.native.built_from import load_fresh, why_absent
+
+if TYPE_CHECKING:
+    from exchange.engine.native.engine import NativeEngine
 
 AUTO = "auto"
 EXTENSION = "exchange.engine.native._core"
@@ -40,6 +44,12 @@ def build_engine(name: str) -> Engine:
     if name == REFERENCE:
         return ReferenceEngine()
     return _native_engine()
+
+
+def prefault_memory(engine: Engine) -> None:
+    """Spare an engine that serves a market the pauses of page faults. It costs a thread."""
+    if engine.name == NATIVE:
+        cast("NativeEngine", engine).start_prefaulter()
 
 
 def genesis_snapshot(rules_version: int) -> bytes:

@@ -2,12 +2,19 @@
 
 from __future__ import annotations
 
+import mmap
 from typing import NamedTuple, Protocol
 
 from exchange.errors import ExchangeError
 
 SnapshotBytes = bytes | memoryview
 """The bytes of a snapshot; a view where they lie outside of Python's own memory."""
+
+FORK_FROM_ORDERS = 10_000
+"""Order ids, accounts or records; with fewer, writing a snapshot is quicker than a fork."""
+
+UNMAP_STEP_BYTES = 8 << 20
+"""One munmap of gigabytes would keep every other thread's mmap and brk waiting."""
 
 
 class CaptureLost(ExchangeError):
@@ -63,5 +70,9 @@ class Captured(NamedTuple):
 
     def release(self) -> None:
         """Give the memory of the bytes back; worker thread, for that takes time too."""
-        if isinstance(self.payload, memoryview):
-            self.payload.release()
+        if not isinstance(self.payload, memoryview):
+            return
+        if isinstance(mapped := self.payload.obj, mmap.mmap):
+            for start in range(0, len(mapped), UNMAP_STEP_BYTES):
+                mapped.madvise(mmap.MADV_DONTNEED, start, UNMAP_STEP_BYTES)
+        self.payload.release()

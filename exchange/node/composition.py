@@ -17,6 +17,7 @@ import asyncio
 import errno
 import gc
 import logging
+import os
 import signal
 import socket
 import sys
@@ -26,6 +27,7 @@ from pathlib import Path
 
 import uvloop
 
+from exchange.allocator import keep_memory
 from exchange.cancellation import TaskGroup, cancel_until_done, leaving_no_tasks
 from exchange.config.address import join_address
 from exchange.config.node_config import NodeConfig, check_config
@@ -38,8 +40,8 @@ from exchange.node.data.node_identity import is_of_cluster
 from exchange.node.data.open_data import open_data
 from exchange.node.market.core import MarketCore
 from exchange.node.market.host import MarketHost, NodeEnvironment
+from exchange.node.market.path_choice import why_python_only
 from exchange.node.process.affinity import pin
-from exchange.node.process.allocator import keep_memory
 from exchange.node.process.fail_stop import EXIT_FAULT, fail_stop
 from exchange.node.repair.accept_loss import settle_doubt_alone
 from exchange.node.repair.at_start import repair_directory
@@ -57,6 +59,7 @@ from exchange.redaction import redact
 from exchange.rpc.access.call_limits.open_files import raise_open_files
 from exchange.sequencer.recovery import RecoveryReport
 from replication.local_log import LocalLog
+from replication.loop_thread import reserve_full_priority
 from replication.register import RegisterError, RegisterValue, SingleRegister
 from storage.data_directory import DataDirectory
 from storage.errors import StorageError
@@ -326,8 +329,6 @@ def serve(
     gc.set_threshold(*COLLECT_AFTER)
     keep_memory()
     raise_open_files()
-    if config.cluster and config.order_path != "python":  # `up --single` would pass it to services
-        lengthen_time_slice()
     has_started = False
 
     def note_start(node: AnyNode) -> None:
@@ -338,6 +339,7 @@ def serve(
 
     try:
         pin(config.cpu)
+        _let_loop_run_first(config, is_own_process=restarts)
         if uvloop.run(leaving_no_tasks(_serve(config, note_start, source, before_stop))):
             restart_process()
     except (OperatorFault, StorageError) as error:
@@ -350,3 +352,14 @@ def serve(
         sys.stderr.write(redact(traceback.format_exc()))
         return EXIT_FAULT
     return EXIT_OK
+
+
+def _let_loop_run_first(config: NodeConfig, *, is_own_process: bool) -> None:
+    """Have the node's other threads yield to its native loop."""
+    if not config.cluster or why_python_only(config):  # `up --single` would pass it to services
+        return
+    lengthen_time_slice()
+    # In another program's session, a lower priority would also make the node yield to that.
+    is_own_session = os.getsid(0) == os.getpid()
+    if is_own_process and is_own_session and config.cluster.kind != "arbiter":
+        reserve_full_priority()

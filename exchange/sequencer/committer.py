@@ -40,10 +40,7 @@ WORKERS = 2
 """One that writes and one that applies."""
 
 BULK_BYTES, BULK_S = 48 << 10, 1.0
-"""So many pending bytes keep the native loop off for so long.
-
-Large entries hide Python's cost per entry, and two workers overlap the disk and the engine.
-"""
+"""Released names, without effect: the native loop takes large batches too."""
 
 RETRY_S = 0.1
 """After a grant, or an attempt at one."""
@@ -136,8 +133,6 @@ class Committer:
             if not self._is_open:
                 raise NotServing("STOPPING", "this node is stopping and takes no more commands")
             self._writer.admit(submission)
-            if self._sequencer.pending_bytes > BULK_BYTES:
-                self._stay_in_python("large batches", BULK_S)
             if self._granted is not None:
                 self._granted.hand(self._sequencer.take_waiting())
             elif not self._writing:

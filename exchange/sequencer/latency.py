@@ -1,4 +1,7 @@
-"""Latency histograms of order entry, by stage and by member. Event loop thread only."""
+"""Latency histograms of order entry, by stage and by member, and of the native loop's stalls.
+
+Event loop thread only.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +15,22 @@ from operator import add
 from exchange.sequencer.sequencer import Draft
 
 STAGES = ("queue", "log", "replicate", "match", "reply", "total")
+STALL_CAUSES = (
+    "core",
+    "disk",
+    "follower",
+    "engine",
+    "query",
+    "checkpoint",
+    "ring",
+    "lock",
+    "sockets",
+)
+"""What can hold up the native loop, in the order of `StallMeter::Cause`."""
+
+STALL_NS = 1_000_000
+"""The loop records only waits that are longer."""
+
 _DECADE = (1000, 1250, 1600, 2000, 2500, 3150, 4000, 5000, 6300, 8000)
 BOUNDS_NS = (*(step * 10**power for power in range(7) for step in _DECADE), 10**10)
 """Inclusive upper bounds from 1 us to 10 s. One more bucket takes the rest."""
@@ -34,6 +53,13 @@ class Histogram:
         if not self.min_ns <= ns <= self.max_ns:
             self.min_ns, self.max_ns = min(self.min_ns, ns), max(self.max_ns, ns)
 
+    def merge(self, counts: list[int], sum_ns: int, min_ns: int, max_ns: int) -> None:
+        """Add a histogram of the native loop."""
+        self.counts = list(map(add, self.counts, counts))
+        self.sum_ns += sum_ns
+        self.min_ns = min(self.min_ns, min_ns)
+        self.max_ns = max(self.max_ns, max_ns)
+
     def quantile_ns(self, share: float) -> float:
         """A quantile above 0, interpolated within its bucket; 0 if there are no samples."""
         totals = list(accumulate(self.counts))
@@ -48,11 +74,18 @@ class Histogram:
 
 
 class Latencies:
-    """A primary's order latency histograms by stage and member, since Unix time `since_ns`."""
+    """A node's latency histograms since Unix time `since_ns`.
+
+    Attributes:
+        stages: of the orders that it has answered as primary.
+        members: their stage "queue", by member id.
+        stalls: the native loop's waits of over 1 ms in any role, by cause.
+    """
 
     def __init__(self) -> None:
         self.since_ns = time.time_ns()
         self.stages = {name: Histogram() for name in STAGES}
+        self.stalls = {cause: Histogram() for cause in STALL_CAUSES}
         self.restart_members()
 
     def restart_members(self) -> None:
@@ -62,10 +95,15 @@ class Latencies:
 
     def merge(self, rows: Iterable[tuple[int, list[int], int, int, int]]) -> None:
         """Add the native loop's histograms: of a member, or of a stage counted from the end."""
-        for key, counts, sum_ns, min_ns, max_ns in rows:
+        for row in rows:
+            key = row[0]
             own = self.stages[STAGES[key]] if key < 0 else self.members[key]
-            own.counts, own.sum_ns = list(map(add, own.counts, counts)), own.sum_ns + sum_ns
-            own.min_ns, own.max_ns = min(own.min_ns, min_ns), max(own.max_ns, max_ns)
+            own.merge(*row[1:])
+
+    def merge_stalls(self, rows: Iterable[tuple[int, list[int], int, int, int]]) -> None:
+        """Add the native loop's stalls, by their position in STALL_CAUSES."""
+        for row in rows:
+            self.stalls[STALL_CAUSES[row[0]]].merge(*row[1:])
 
     def record(self, draft: Draft) -> None:
         """Add the orders, replaces and cancels of an entry that has been answered."""

@@ -8,7 +8,8 @@ matches, so one that a truncation has made stale is ignored.
 from __future__ import annotations
 
 from collections import deque
-from itertools import accumulate, count
+from itertools import accumulate, count, repeat, starmap
+from operator import attrgetter
 from typing import Final, Protocol
 
 import msgspec
@@ -105,6 +106,7 @@ class LogTail:
         self.total_bytes = totals[-1]
         self.last_digest = digests[-1]
         self.last_index += len(entries)
+        self._evict_surplus_entries()
         self._evict()
 
     @property
@@ -219,6 +221,15 @@ class LogTail:
     def prefix_dropped(self) -> None:
         """Read where the journal begins, after it has deleted old entries."""
         self.base_index = max(self.base_index, self._log.first_index - 1)
+
+    def _evict_surplus_entries(self) -> None:
+        """Do in bulk what `_evict` would do for the limit on the number of entries."""
+        flushed = self.durable_index - self.first_in_memory + 1
+        surplus = min(len(self._recent) - TAIL_ENTRIES_MAX, flushed)
+        if surplus > 0:
+            evicted = starmap(self._recent.popleft, repeat((), surplus))
+            self._recent_bytes -= sum(map(len, map(attrgetter("entry"), evicted)))
+            self.first_in_memory += surplus
 
     def _evict(self) -> None:
         while (

@@ -127,8 +127,8 @@ class GrantManager:
             return reason
         return self._end_reason if state.now_ns < self._not_before_ns else ""
 
-    def give(self, start: Callable[[NativeGrant], NativeLogMachine]) -> bool:
-        """Start a native machine, unless `why_not` objects or entries are in flight."""
+    def give(self, start: Callable[[NativeGrant], NativeLogMachine | None]) -> bool:
+        """Start a native machine, unless `why_not` or `start` objects, or entries are in flight."""
         state = self._state
         tail = state.tail
         leads = self._roles.primary is not None
@@ -147,8 +147,9 @@ class GrantManager:
             committed=state.committed if leads else self._roles.follower.committed_known,
         )
         self._machine = start(grant)
+        has_started = self._machine is not None
         self.review()
-        return True
+        return has_started
 
     def is_routine(self, peer: str, envelope: m.Envelope) -> bool:
         """Whether the replica can handle a message while the grant goes on."""

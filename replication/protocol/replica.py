@@ -496,7 +496,7 @@ class Replica:
             requests.answer(number, ok=True, text=f"generation {state.me.generation} begins")
         return self._finish_input()
 
-    def grant(self, now_ns: int, start: Callable[[NativeGrant], NativeLogMachine]) -> bool:
+    def grant(self, now_ns: int, start: Callable[[NativeGrant], NativeLogMachine | None]) -> bool:
         """Lend the steady state to the machine that `start` makes; False if that cannot be now.
 
         The shell must have performed all effects, and the log's writer must be idle.

@@ -22,7 +22,7 @@ from storage.salvage.log_pages import LogPages
 from storage.salvage.raw_lmdb import RawLmdb
 from storage.salvage.replacement import has_newest_commit, has_sound_pages, replace_file, replacing
 from storage.tail_doubt import TailDoubt, add_doubt
-from storage.wal import WAL_FILE, WriteAheadLog, inspect_wal, read_wal
+from storage.wal import WAL_FILE, WriteAheadLog, inspect_wal, read_used_stripes, read_wal
 
 
 def salvage_log(directory: Path, snapshots: Mapping[int, bytes]) -> DamagedLog:
@@ -95,7 +95,8 @@ def _take_wal(log: DamagedLog, path: Path) -> None:
                 raise corruption(str(path), "", f"index {index}", "it belongs to another log")
             log.delete_after(index - 1)  # LMDB has lost a truncation
     log.put(records)
-    log.put(list(_from_damaged_frames(log, path)))
+    oldest_found = records[0][0] if records else log.last_index
+    log.put(list(_from_damaged_frames(log, path, oldest_found)))
     log.store_committed(max([log.committed_index, *(committed for _, committed in appends)]))
     if not found.is_end_proven:
         is_torn = not found.damage and bool(read_wal(path).number)
@@ -104,9 +105,11 @@ def _take_wal(log: DamagedLog, path: Path) -> None:
 
 # Each record has its own checksum. But releases up to 0.4.0 left truncated records in the file, so
 # none is taken that has a second version, or that lies before one which the chain refutes.
-def _from_damaged_frames(log: DamagedLog, path: Path) -> Iterator[tuple[int, bytes]]:
-    content = path.read_bytes() if path.exists() else b""
-    oldest = max(log.base[0], log.last_index - 2 * LAP_ENTRIES)
+def _from_damaged_frames(
+    log: DamagedLog, path: Path, oldest_found: int
+) -> Iterator[tuple[int, bytes]]:
+    content = read_used_stripes(path)
+    oldest = max(log.base[0], min(oldest_found - LAP_ENTRIES, log.last_index - 2 * LAP_ENTRIES))
     after, is_refuted = None, False
     for index in range(log.last_index, oldest, -1):
         if record := log.sound_record(index):

@@ -21,6 +21,7 @@ from storage.errors import DiskFaultError
 from storage.format import next_chain_digest
 from storage.journal import LmdbJournal, decode_append
 from storage.wal import WAL_FILE, read_wal
+from storage.wal_growth import STRIPES_MAX
 from tests.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.skipif(bool(why_unavailable()), reason="the native path is not built")
@@ -98,3 +99,32 @@ def test_a_lap_waits_for_the_checkpoint_of_what_it_overwrites(rig, monkeypatch):
     rig.journal.append([(13, b"from Python")])
     assert rig.in_wal() == list(range(7, 14))
     assert [index for index, _ in rig.journal.scan(1)] == list(range(1, 14))
+
+
+def test_the_loop_writes_two_seconds_of_the_top_rate_while_checkpoints_stand_still(
+    rig, monkeypatch
+):
+    entry, top_rate = bytes(100_000), 17_500_000  # bytes a second, with those around each entry
+
+    def replicate():
+        rig.send(entry)
+        index = rig.acknowledged()
+        assert rig.lent.take().durable_index == index
+
+    monkeypatch.setattr("storage.wal_growth.HOLD_S", 3600)
+    monkeypatch.setattr("storage.wal_growth._STEP_STRIPES_MIN", STRIPES_MAX)
+    rig.journal.allow_wal_growth(0)
+    while rig.journal.checkpointed_index == 0:
+        replicate()
+    gate, put = threading.Event(), rig.journal._put  # noqa: SLF001
+    monkeypatch.setattr(rig.journal, "_put", lambda *given: gate.wait(TIMEOUT_S) and put(*given))
+    for _ in range(2 * top_rate // len(entry)):
+        replicate()
+    last = rig.journal.last_index
+    assert rig.in_wal()[-340:] == list(range(last - 339, last + 1))
+
+    gate.set()
+    rig.lent.end("recalled")
+    rig.lent.finish(rig.running.result(TIMEOUT_S))
+    rig.journal.settle()
+    assert sum(one == entry for _, one in rig.journal.scan(1)) == last - 1

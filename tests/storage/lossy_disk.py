@@ -15,7 +15,7 @@ from types import SimpleNamespace
 from typing import Any, Final
 from unittest import mock
 
-from storage import env, journal, wal, wal_sectors
+from storage import env, journal, wal, wal_growth, wal_sectors
 from storage.commit_mark import MARK_FILE
 from storage.pages import DATA_FILE, read_meta_pages
 from storage.wal import WAL_FILE
@@ -24,6 +24,7 @@ SECTORS_FILE: Final = "wal-sectors"
 PAGE: Final = 4096
 HALF: Final = 4 * PAGE
 LAP_ENTRIES: Final = 12
+STRIPES_MAX: Final = 4
 
 
 class PowerLossError(BaseException):
@@ -74,9 +75,9 @@ class LossyDisk:
     @contextmanager
     def beneath(self) -> Iterator[None]:
         """Patch storage to use this disk, with short WAL laps and deferred checkpoints."""
-        calls = {name: getattr(os, name) for name in ("pread", "open", "close")}
+        calls = {name: getattr(os, name) for name in ("pread", "open", "close", "fstat")}
         flags = {name: getattr(os, name) for name in ("O_RDWR", "O_CREAT", "O_CLOEXEC")}
-        system = SimpleNamespace(pwrite=self._pwrite, **calls, **flags)
+        system = SimpleNamespace(pwrite=self._pwrite, ftruncate=self._ftruncate, **calls, **flags)
         leave = env.WriteTransaction.__exit__
 
         def commit(txn: env.WriteTransaction, *error: Any) -> bool:
@@ -90,6 +91,8 @@ class LossyDisk:
             mock.patch.multiple(wal, os=system, flush_data=self._flush, flush_all=self._flush),
             mock.patch.object(wal_sectors, "flush_data", self._flush_checksums),
             mock.patch.object(wal, "HALF_BYTES", HALF),
+            mock.patch.object(wal_growth, "STRIPES_MAX", STRIPES_MAX),
+            mock.patch.object(journal, "CHECKPOINT_BYTES", HALF // 2),
             mock.patch.object(journal, "SHORT_BYTES", HALF - 200),
             mock.patch.object(journal, "LAP_ENTRIES", LAP_ENTRIES),
             mock.patch.object(journal, "background_thread", Later),
@@ -102,6 +105,11 @@ class LossyDisk:
         self._dirty.update(range(at // PAGE, (at + len(data) - 1) // PAGE + 1))
         self._on_step()
         return written
+
+    def _ftruncate(self, fd: int, size: int) -> None:
+        os.ftruncate(fd, size)
+        self._dirty = {page for page in self._dirty if page * PAGE < size}
+        self._on_step()
 
     def _flush(self, _: int) -> None:
         if self.fails_once:  # the kernel marks the pages clean after a failed flush
@@ -127,7 +135,8 @@ class LossyDisk:
             for at in range(page * PAGE, (page + 1) * PAGE, self._sector):
                 if survives():
                     image[at : at + self._sector] = cache[at : at + self._sector]
-        return image
+        keeps_size = len(cache) == len(self._durable) or survives()
+        return image[: len(cache) if keeps_size else len(self._durable)]
 
     def _take_apart(self, before: bytes) -> None:
         after = (self.path / DATA_FILE).read_bytes()
@@ -159,6 +168,10 @@ class Later:
         work, self._work = self._work, None
         if work is not None:
             work()
+
+    def done(self) -> bool:
+        """Whether no job is pending."""
+        return self._work is None
 
     def shutdown(self) -> None:
         """Do nothing: there is no thread to stop."""

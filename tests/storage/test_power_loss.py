@@ -15,6 +15,7 @@ from storage.env import LmdbEnv, open_environment
 from storage.errors import DiskFaultError
 from storage.format import next_chain_digest
 from storage.journal import LmdbJournal
+from storage.wal import read_wal
 from tests.storage.lossy_disk import HALF, LossyDisk, PowerLossError
 
 CALLS: Final = 150
@@ -53,11 +54,15 @@ class Node:
         self.now = self.then = State(1, (), 0, bytes(16))
         self.is_up = False
         self.rate = 0.05
+        self.grows = False
+        self.long_lap_losses = 0
 
     def open(self) -> None:
         """Open the journal from the existing files."""
         self.env, self.journal = opened(self.root)
         self.is_up = True
+        if self.grows:
+            self.journal.allow_wal_growth(0)
 
     def stop(self) -> None:
         """Close without a checkpoint, as if killed."""
@@ -74,6 +79,7 @@ class Node:
             self.stop()
             if isinstance(lost, PowerLossError):
                 self.disk.restore(self.files)
+                self.long_lap_losses += read_wal(self.log / "wal").end > HALF
             self._restart()
         else:
             assert state_of(self.journal) == then
@@ -148,11 +154,30 @@ def test_acknowledged_writes_survive_power_loss(tmp_path: Path, seed: int, secto
     assert min(node.losses.values()) > 0
 
 
-def one_call(node: Node, chance: random.Random) -> None:
+@pytest.mark.parametrize("sector", [512, 4096])
+def test_acknowledged_writes_survive_power_loss_while_the_wal_grows_and_shrinks(
+    tmp_path: Path, seed: int, sector: int
+) -> None:
+    chance = random.Random(seed)
+    DataDirectory.open(tmp_path / "node", create=True).close()
+    node = Node(tmp_path / "node", chance, sector)
+    node.grows, node.rate = True, 0.02
+    with node.disk.beneath():
+        (node.log / "wal").unlink()
+        node.begin()
+        for count in range(20 * CALLS):
+            if count >= CALLS and node.long_lap_losses > 2:
+                break
+            one_call(node, chance, "m" * 40)
+        node.stop()
+    assert node.long_lap_losses > 2
+
+
+def one_call(node: Node, chance: random.Random, more_calls: str = "") -> None:
     now, journal = node.now, node.journal
-    match chance.choice("aaaaaaaaaaaaaaaannnnnnlptbsckf"):
-        case "a" | "l" as kind:
-            size = HALF if kind == "l" else 900
+    match chance.choice("aaaaaaaaaaaaaaaannnnnnlptbsckf" + more_calls):
+        case "a" | "m" | "l" as kind:
+            size = {"a": 900, "m": HALF // 3, "l": HALF}[kind]
             count = chance.choice((1, 1, 1, 2, 5))
             entries = [chance.randbytes(chance.randrange(size)) for _ in range(count)]
             committed = max(now.committed, chance.randint(0, now.last))

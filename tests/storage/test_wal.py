@@ -21,7 +21,7 @@ from storage import wal
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError, DiskFaultError
 from storage.journal import LmdbJournal
-from storage.log_table import Records
+from storage.log_table import RecordRun
 from storage.verify import verify
 from storage.wal import WAL_FILE, WriteAheadLog, inspect_wal, read_live, read_wal
 from tests.effort import often
@@ -49,6 +49,9 @@ class ForgetfulDisk:
             fdatasync=self.flush,
             fsync=self.flush,
             open=lambda *_: 0,
+            close=lambda _: None,
+            fstat=lambda _: SimpleNamespace(st_size=len(self.durable)),
+            ftruncate=self.ftruncate,
         )
         self.os.O_RDWR = self.os.O_CREAT = self.os.O_CLOEXEC = 0
 
@@ -59,6 +62,11 @@ class ForgetfulDisk:
             self.written.append((place, bytes(image[place : place + SECTOR])))
         self._on_write()
         return len(data)
+
+    def ftruncate(self, _: int, size: int) -> None:
+        self.durable = self.durable[:size].ljust(size, b"\0")
+        self.written = [(place, sector) for place, sector in self.written if place < size]
+        self._on_write()
 
     def flush(self, _: int) -> None:
         self.durable = self.image(lambda: True)
@@ -85,7 +93,10 @@ def forgetful() -> Iterator[ForgetfulDisk]:
         yield disk
 
 
-def test_power_loss_after_any_write_keeps_acknowledged_appends(tmp_path: Path, seed: int) -> None:
+@pytest.mark.parametrize(("stripes", "appends"), [(1, 400), (3, 160)])
+def test_power_loss_after_any_write_keeps_acknowledged_appends(
+    tmp_path: Path, seed: int, stripes: int, appends: int
+) -> None:
     """I1: recovery finds both laps' acknowledged frames, at most one more, and none wiped."""
     chance = random.Random(seed)
     file = tmp_path / WAL_FILE
@@ -109,9 +120,11 @@ def test_power_loss_after_any_write_keeps_acknowledged_appends(tmp_path: Path, s
     with forgetful() as disk:
         log = WriteAheadLog(file, read_wal(file))
         disk._on_write = lose_power  # noqa: SLF001 - it looks at what this log writes
-        for number in range(1, 400):
+        for number in range(1, appends):
             body = b"%d;" % number * chance.choice((1, 30, 300))
-            if not log.has_room(len(body)) or chance.random() < 0.1:
+            if log.stripes < stripes and chance.random() < 0.3:
+                log.grow()
+            if not log.has_room(len(body)) or chance.random() < 0.1 / stripes:
                 before, returned = returned, []
                 if chance.random() < 0.3:
                     before = []
@@ -186,7 +199,7 @@ def slow_lmdb(journal: LmdbJournal) -> Iterator[threading.Event]:
     """Use laps of four entries and block checkpoints until the event is set."""
     gate, put = threading.Event(), journal._put  # noqa: SLF001 - the one place where it takes them
 
-    def wait_and_put(records: Records, committed: int) -> None:
+    def wait_and_put(records: RecordRun, committed: int) -> None:
         assert gate.wait(TIMEOUT_S)
         put(records, committed)
 
@@ -402,13 +415,16 @@ def test_reads_span_wal_and_lmdb(tmp_path: Path) -> None:
 @pytest.mark.promise(
     "reference/damaged-data.md", "Damage to the last write is not taken for a torn write"
 )
-def test_damage_is_never_taken_for_the_end_or_for_a_torn_write(tmp_path, seed):
+@pytest.mark.parametrize("stripes", [1, 4])
+def test_damage_is_never_taken_for_the_end_or_for_a_torn_write(tmp_path, seed, stripes):
     chance, file = random.Random(seed), tmp_path / WAL_FILE
     bodies, outcomes = [], set()
     with forgetful() as disk:
         log = WriteAheadLog(file, read_wal(file))
-        for number in range(often(400, thorough=20_000)):
+        for number in range(often(400 if stripes == 1 else 200, thorough=20_000)):
             bodies = [*bodies[-300:], b"%d;" % number + chance.randbytes(3 ** chance.randrange(8))]
+            while log.stripes < stripes:
+                log.grow()
             if not log.has_room(len(bodies[-1])):
                 log.begin_anew()
             log.append(bodies[-1])
@@ -416,8 +432,11 @@ def test_damage_is_never_taken_for_the_end_or_for_a_torn_write(tmp_path, seed):
             assert inspect_wal(file).is_end_proven
             if chance.random() < 0.2:
                 log = WriteAheadLog(file, read_wal(file))
-            last = disk.durable.index(bodies[-1]) + chance.randrange(-24, len(bodies[-1]) + 48)
-            at = chance.choice((last, chance.randrange(2 * HALF)))
+            start = disk.durable.find(bodies[-1])  # -1 if it spans two stripes
+            last = max(start + chance.randrange(-24, len(bodies[-1]) + 48), 0)
+            if start < 0:
+                last = (2 * log.stripes_needed(0) - 2 + log.lap % 2) * HALF
+            at = chance.choice((last, chance.randrange(len(disk.durable)))) % len(disk.durable)
             file.write_bytes(damaged(disk.durable, chance.choice(KINDS), at, chance))
             found = inspect_wal(file)
             assert found.bodies == [body for body in bodies if body in found.bodies]
@@ -442,16 +461,19 @@ def test_a_later_frame_proves_damage_although_the_last_write_is_torn(tmp_path):
     assert inspect_wal(file)[1:] == ([b"first", b"third"], False)
 
 
+@pytest.mark.parametrize("sector_end", [2 * SECTOR, HALF - SECTOR, HALF])
 @pytest.mark.parametrize("split", [0, 1, 3, 4, 9, 17, 23, 24])
-def test_every_tear_is_told_from_every_garbled_sector(tmp_path, split):
-    """The frame begins `split` bytes before the end of a sector."""
+def test_every_tear_is_told_from_every_garbled_sector(tmp_path, split, sector_end):
+    """The frame begins `split` bytes before the end of a sector, which may be that of a stripe."""
     file = tmp_path / WAL_FILE
     with forgetful() as disk:
         log = WriteAheadLog(file, read_wal(file))
-        log.append(b"a" * (2 * SECTOR - 112 - split))
+        if sector_end > HALF // 2:
+            log.grow()
+        log.append(b"a" * (sector_end - 112 - split))
         before = disk.durable
         log.append(b"b" * 2 * SECTOR)
-        sectors = [slice(at, at + SECTOR) for at in range(0, HALF, SECTOR)]
+        sectors = [slice(at, at + SECTOR) for at in range(0, len(before), SECTOR)]
         changed = [sector for sector in sectors if before[sector] != disk.durable[sector]]
         for sources in itertools.product((before, disk.durable), repeat=len(changed)):
             image = bytearray(before)

@@ -28,6 +28,8 @@ fairness = noun("fairness", "Speed bump, batch window and delay per member.")
 def latency(app: App, histogram: bool) -> None:
     """Show where orders, replaces and cancels spend their time in the primary.
 
+    A second table counts the waits of over 1 ms in its native loop, by cause.
+
     \b
     Examples:
       exctl latency
@@ -43,6 +45,13 @@ def latency(app: App, histogram: bool) -> None:
         app.output.table(("stage", "up to us", "commands", "share"), rows)
     else:
         _show(app, found, "stage", found.stages)
+    stalls = [
+        (row.name, row.count, round(row.count * row.mean_us), round(row.p99_us), round(row.max_us))
+        for row in found.stalls
+        if row.count
+    ]
+    if stalls and app.output.is_table:
+        app.output.table(("stall", "count", "total us", "p99 us", "max us"), stalls)
 
 
 @fairness.command("report", cls=Verb)

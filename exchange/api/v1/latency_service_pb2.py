@@ -27,7 +27,7 @@ from exchange.api.v1 import options_pb2 as exchange_dot_api_dot_v1_dot_options__
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%exchange/api/v1/latency_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1c\x65xchange/api/v1/common.proto\x1a\x1d\x65xchange/api/v1/options.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x13\n\x11GetLatencyRequest\"\xa8\x01\n\x12GetLatencyResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12.\n\nstart_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x31\n\x06stages\x18\x03 \x03(\x0b\x32!.exchange.api.v1.LatencyHistogram\"\x14\n\x12GetFairnessRequest\"\xdf\x01\n\x13GetFairnessResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12.\n\nstart_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x33\n\x08settings\x18\x03 \x01(\x0b\x32!.exchange.api.v1.FairnessSettings\x12\x32\n\x07members\x18\x04 \x03(\x0b\x32!.exchange.api.v1.LatencyHistogram\"I\n\x12SetFairnessRequest\x12\x33\n\x08settings\x18\x01 \x01(\x0b\x32!.exchange.api.v1.FairnessSettings\"{\n\x13SetFairnessResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x33\n\x08settings\x18\x02 \x01(\x0b\x32!.exchange.api.v1.FairnessSettings\"\xa2\x01\n\x10\x46\x61irnessSettings\x12\x1a\n\rspeed_bump_us\x18\x01 \x01(\rH\x00\x88\x01\x01\x12\x1b\n\x0e\x65xempt_cancels\x18\x02 \x01(\x08H\x01\x88\x01\x01\x12\x1c\n\x0f\x62\x61tch_window_us\x18\x03 \x01(\rH\x02\x88\x01\x01\x42\x10\n\x0e_speed_bump_usB\x11\n\x0f_exempt_cancelsB\x12\n\x10_batch_window_us\"\xc2\x01\n\x10LatencyHistogram\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05\x63ount\x18\x02 \x01(\x04\x12\x0e\n\x06min_us\x18\x03 \x01(\x01\x12\x0f\n\x07mean_us\x18\x04 \x01(\x01\x12\x0e\n\x06p50_us\x18\x05 \x01(\x01\x12\x0e\n\x06p99_us\x18\x06 \x01(\x01\x12\x0f\n\x07p999_us\x18\x07 \x01(\x01\x12\x0e\n\x06max_us\x18\x08 \x01(\x01\x12/\n\x07\x62uckets\x18\t \x03(\x0b\x32\x1e.exchange.api.v1.LatencyBucket\"0\n\rLatencyBucket\x12\x10\n\x08up_to_us\x18\x01 \x01(\x01\x12\r\n\x05\x63ount\x18\x02 \x01(\x04\x32\x9a\x03\n\x0eLatencyService\x12\x84\x01\n\nGetLatency\x12\".exchange.api.v1.GetLatencyRequest\x1a#.exchange.api.v1.GetLatencyResponse\"-\xca\xf3\x18)\n\nvenue_read\x10\x03 \x01J\x17GET /operations/latency\x12\x88\x01\n\x0bGetFairness\x12#.exchange.api.v1.GetFairnessRequest\x1a$.exchange.api.v1.GetFairnessResponse\".\xca\xf3\x18*\n\nvenue_read\x10\x03 \x01J\x18GET /operations/fairness\x12p\n\x0bSetFairness\x12#.exchange.api.v1.SetFairnessRequest\x1a$.exchange.api.v1.SetFairnessResponse\"\x16\xca\xf3\x18\x12\n\x0emarket_control\x10\x04\x1a\x04\xd0\xf3\x18\x01\x42 Z\x1elockstep/exchange/api/v1;apiv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%exchange/api/v1/latency_service.proto\x12\x0f\x65xchange.api.v1\x1a\x1c\x65xchange/api/v1/common.proto\x1a\x1d\x65xchange/api/v1/options.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x13\n\x11GetLatencyRequest\"\xdb\x01\n\x12GetLatencyResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12.\n\nstart_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x31\n\x06stages\x18\x03 \x03(\x0b\x32!.exchange.api.v1.LatencyHistogram\x12\x31\n\x06stalls\x18\x04 \x03(\x0b\x32!.exchange.api.v1.LatencyHistogram\"\x14\n\x12GetFairnessRequest\"\xdf\x01\n\x13GetFairnessResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12.\n\nstart_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x33\n\x08settings\x18\x03 \x01(\x0b\x32!.exchange.api.v1.FairnessSettings\x12\x32\n\x07members\x18\x04 \x03(\x0b\x32!.exchange.api.v1.LatencyHistogram\"I\n\x12SetFairnessRequest\x12\x33\n\x08settings\x18\x01 \x01(\x0b\x32!.exchange.api.v1.FairnessSettings\"{\n\x13SetFairnessResponse\x12/\n\x06header\x18\x01 \x01(\x0b\x32\x1f.exchange.api.v1.ResponseHeader\x12\x33\n\x08settings\x18\x02 \x01(\x0b\x32!.exchange.api.v1.FairnessSettings\"\xa2\x01\n\x10\x46\x61irnessSettings\x12\x1a\n\rspeed_bump_us\x18\x01 \x01(\rH\x00\x88\x01\x01\x12\x1b\n\x0e\x65xempt_cancels\x18\x02 \x01(\x08H\x01\x88\x01\x01\x12\x1c\n\x0f\x62\x61tch_window_us\x18\x03 \x01(\rH\x02\x88\x01\x01\x42\x10\n\x0e_speed_bump_usB\x11\n\x0f_exempt_cancelsB\x12\n\x10_batch_window_us\"\xc2\x01\n\x10LatencyHistogram\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05\x63ount\x18\x02 \x01(\x04\x12\x0e\n\x06min_us\x18\x03 \x01(\x01\x12\x0f\n\x07mean_us\x18\x04 \x01(\x01\x12\x0e\n\x06p50_us\x18\x05 \x01(\x01\x12\x0e\n\x06p99_us\x18\x06 \x01(\x01\x12\x0f\n\x07p999_us\x18\x07 \x01(\x01\x12\x0e\n\x06max_us\x18\x08 \x01(\x01\x12/\n\x07\x62uckets\x18\t \x03(\x0b\x32\x1e.exchange.api.v1.LatencyBucket\"0\n\rLatencyBucket\x12\x10\n\x08up_to_us\x18\x01 \x01(\x01\x12\r\n\x05\x63ount\x18\x02 \x01(\x04\x32\x9a\x03\n\x0eLatencyService\x12\x84\x01\n\nGetLatency\x12\".exchange.api.v1.GetLatencyRequest\x1a#.exchange.api.v1.GetLatencyResponse\"-\xca\xf3\x18)\n\nvenue_read\x10\x03 \x01J\x17GET /operations/latency\x12\x88\x01\n\x0bGetFairness\x12#.exchange.api.v1.GetFairnessRequest\x1a$.exchange.api.v1.GetFairnessResponse\".\xca\xf3\x18*\n\nvenue_read\x10\x03 \x01J\x18GET /operations/fairness\x12p\n\x0bSetFairness\x12#.exchange.api.v1.SetFairnessRequest\x1a$.exchange.api.v1.SetFairnessResponse\"\x16\xca\xf3\x18\x12\n\x0emarket_control\x10\x04\x1a\x04\xd0\xf3\x18\x01\x42 Z\x1elockstep/exchange/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -46,21 +46,21 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_GETLATENCYREQUEST']._serialized_start=152
   _globals['_GETLATENCYREQUEST']._serialized_end=171
   _globals['_GETLATENCYRESPONSE']._serialized_start=174
-  _globals['_GETLATENCYRESPONSE']._serialized_end=342
-  _globals['_GETFAIRNESSREQUEST']._serialized_start=344
-  _globals['_GETFAIRNESSREQUEST']._serialized_end=364
-  _globals['_GETFAIRNESSRESPONSE']._serialized_start=367
-  _globals['_GETFAIRNESSRESPONSE']._serialized_end=590
-  _globals['_SETFAIRNESSREQUEST']._serialized_start=592
-  _globals['_SETFAIRNESSREQUEST']._serialized_end=665
-  _globals['_SETFAIRNESSRESPONSE']._serialized_start=667
-  _globals['_SETFAIRNESSRESPONSE']._serialized_end=790
-  _globals['_FAIRNESSSETTINGS']._serialized_start=793
-  _globals['_FAIRNESSSETTINGS']._serialized_end=955
-  _globals['_LATENCYHISTOGRAM']._serialized_start=958
-  _globals['_LATENCYHISTOGRAM']._serialized_end=1152
-  _globals['_LATENCYBUCKET']._serialized_start=1154
-  _globals['_LATENCYBUCKET']._serialized_end=1202
-  _globals['_LATENCYSERVICE']._serialized_start=1205
-  _globals['_LATENCYSERVICE']._serialized_end=1615
+  _globals['_GETLATENCYRESPONSE']._serialized_end=393
+  _globals['_GETFAIRNESSREQUEST']._serialized_start=395
+  _globals['_GETFAIRNESSREQUEST']._serialized_end=415
+  _globals['_GETFAIRNESSRESPONSE']._serialized_start=418
+  _globals['_GETFAIRNESSRESPONSE']._serialized_end=641
+  _globals['_SETFAIRNESSREQUEST']._serialized_start=643
+  _globals['_SETFAIRNESSREQUEST']._serialized_end=716
+  _globals['_SETFAIRNESSRESPONSE']._serialized_start=718
+  _globals['_SETFAIRNESSRESPONSE']._serialized_end=841
+  _globals['_FAIRNESSSETTINGS']._serialized_start=844
+  _globals['_FAIRNESSSETTINGS']._serialized_end=1006
+  _globals['_LATENCYHISTOGRAM']._serialized_start=1009
+  _globals['_LATENCYHISTOGRAM']._serialized_end=1203
+  _globals['_LATENCYBUCKET']._serialized_start=1205
+  _globals['_LATENCYBUCKET']._serialized_end=1253
+  _globals['_LATENCYSERVICE']._serialized_start=1256
+  _globals['_LATENCYSERVICE']._serialized_end=1666
 # @@protoc_insertion_point(module_scope)

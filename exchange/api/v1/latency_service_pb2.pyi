@@ -16,14 +16,16 @@ class GetLatencyRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetLatencyResponse(_message.Message):
-    __slots__ = ("header", "start_time", "stages")
+    __slots__ = ("header", "start_time", "stages", "stalls")
     HEADER_FIELD_NUMBER: _ClassVar[int]
     START_TIME_FIELD_NUMBER: _ClassVar[int]
     STAGES_FIELD_NUMBER: _ClassVar[int]
+    STALLS_FIELD_NUMBER: _ClassVar[int]
     header: _common_pb2.ResponseHeader
     start_time: _timestamp_pb2.Timestamp
     stages: _containers.RepeatedCompositeFieldContainer[LatencyHistogram]
-    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., stages: _Optional[_Iterable[_Union[LatencyHistogram, _Mapping]]] = ...) -> None: ...
+    stalls: _containers.RepeatedCompositeFieldContainer[LatencyHistogram]
+    def __init__(self, header: _Optional[_Union[_common_pb2.ResponseHeader, _Mapping]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., stages: _Optional[_Iterable[_Union[LatencyHistogram, _Mapping]]] = ..., stalls: _Optional[_Iterable[_Union[LatencyHistogram, _Mapping]]] = ...) -> None: ...
 
 class GetFairnessRequest(_message.Message):
     __slots__ = ()

@@ -57,7 +57,7 @@ class LatencyServiceServicer:
     """
 
     def GetLatency(self, request, context):
-        """Returns the time that orders, replaces and cancels spent in each stage.
+        """Returns the time that orders, replaces and cancels spent in each stage, and the primary's stalls.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

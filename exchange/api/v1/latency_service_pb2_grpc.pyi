@@ -34,7 +34,7 @@ class LatencyServiceStub:
     @_typing.overload
     def __new__(cls, channel: _aio.Channel) -> LatencyServiceAsyncStub: ...
     GetLatency: _grpc.UnaryUnaryMultiCallable[_latency_service_pb2.GetLatencyRequest, _latency_service_pb2.GetLatencyResponse]
-    """Returns the time that orders, replaces and cancels spent in each stage."""
+    """Returns the time that orders, replaces and cancels spent in each stage, and the primary's stalls."""
     GetFairness: _grpc.UnaryUnaryMultiCallable[_latency_service_pb2.GetFairnessRequest, _latency_service_pb2.GetFairnessResponse]
     """Returns the fair access settings and each member's delay from arrival to sequencing."""
     SetFairness: _grpc.UnaryUnaryMultiCallable[_latency_service_pb2.SetFairnessRequest, _latency_service_pb2.SetFairnessResponse]
@@ -46,7 +46,7 @@ class LatencyServiceAsyncStub(LatencyServiceStub):
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     GetLatency: _aio.UnaryUnaryMultiCallable[_latency_service_pb2.GetLatencyRequest, _latency_service_pb2.GetLatencyResponse]  # type: ignore[assignment]
-    """Returns the time that orders, replaces and cancels spent in each stage."""
+    """Returns the time that orders, replaces and cancels spent in each stage, and the primary's stalls."""
     GetFairness: _aio.UnaryUnaryMultiCallable[_latency_service_pb2.GetFairnessRequest, _latency_service_pb2.GetFairnessResponse]  # type: ignore[assignment]
     """Returns the fair access settings and each member's delay from arrival to sequencing."""
     SetFairness: _aio.UnaryUnaryMultiCallable[_latency_service_pb2.SetFairnessRequest, _latency_service_pb2.SetFairnessResponse]  # type: ignore[assignment]
@@ -61,7 +61,7 @@ class LatencyServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _latency_service_pb2.GetLatencyRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_latency_service_pb2.GetLatencyResponse, _abc.Awaitable[_latency_service_pb2.GetLatencyResponse]]:
-        """Returns the time that orders, replaces and cancels spent in each stage."""
+        """Returns the time that orders, replaces and cancels spent in each stage, and the primary's stalls."""
 
     @_abc_1.abstractmethod
     def GetFairness(

@@ -214,6 +214,11 @@ class EventIndex(Generic[R]):
             self.last_seq = batch.head.last_seq
 
     @property
+    def backlog_bytes(self) -> int:
+        """The size of the batches that wait for the index."""
+        return self._backlog_bytes
+
+    @property
     def is_behind(self) -> bool:
         """Whether more than BACKLOG_BYTES_MAX wait for the index."""
         return self._backlog_bytes > BACKLOG_BYTES_MAX

@@ -98,6 +98,7 @@ Ref release(Self& self) {
 }
 
 Ref close_reason(Self& self) { return py::text(self->close_reason()); }
+Ref is_reader_idle(Self& self) { return py::make(self->is_reader_idle()); }
 Ref queued_bytes(Self& self) { return py::make(self->queued_bytes()); }
 Ref sent_ns(Self& self) { return py::make(self->sent_ns.load()); }
 Ref received_ns(Self& self) { return py::make(self->received_ns.load()); }
@@ -118,6 +119,7 @@ PyMethodDef methods[] = {
     py::def<close>("close"),
     py::def<release>("release"),
     py::def<close_reason>("closed"),
+    py::def<is_reader_idle>("is_reader_idle"),
     py::def<queued_bytes>("queued"),
     py::def<sent_ns>("sent_ns"),
     py::def<received_ns>("received_ns"),
@@ -125,6 +127,32 @@ PyMethodDef methods[] = {
     {},
 };
 }  // namespace wire_class
+
+namespace ouch_names_class {
+using Self = Handle<OuchNames>;
+
+Ref open(Self& self) {
+  self.target = std::make_shared<OuchNames>();
+  return py::none();
+}
+
+Ref set_instrument(Self& self, uint32_t instrument_id, Utf8 symbol, bool needs_python) {
+  self->set_instrument(instrument_id, symbol, needs_python);
+  return py::none();
+}
+
+Ref set_account(Self& self, uint32_t account_id, uint32_t member_id, Utf8 name, bool needs_python) {
+  self->set_account(account_id, member_id, name, needs_python);
+  return py::none();
+}
+
+PyMethodDef methods[] = {
+    py::def<open>("open"),
+    py::def<set_instrument>("set_instrument"),
+    py::def<set_account>("set_account"),
+    {},
+};
+}  // namespace ouch_names_class
 
 namespace ouch_session_class {
 using Self = Handle<OuchSession>;
@@ -137,11 +165,6 @@ OuchSession& unlent_session(Self& self) {
   return *self.target;
 }
 
-OuchSession::Templates& templates_of(Self& self, bool is_report) {
-  OuchSession& session = unlent_session(self);
-  return is_report ? session.report_templates : session.order_templates;
-}
-
 Ref open(Self& self, uint32_t session_id, uint32_t member_id, Utf8 prefix, bool is_strict) {
   if (prefix.size() > kPrefixLengthMax) py::raise(PyExc_ValueError, "a login's prefix has at most 12 characters");
   self.target = std::make_shared<OuchSession>();
@@ -152,14 +175,19 @@ Ref open(Self& self, uint32_t session_id, uint32_t member_id, Utf8 prefix, bool 
   return py::none();
 }
 
-Ref add_template(Self& self, bool is_report, View key, View content) {
-  templates_of(self, is_report)[std::string(key)] = content;
+Ref use_names(Self& self, PyObject* names) {
+  unlent_session(self).names = Handle<OuchNames>::unwrap(names);
   return py::none();
 }
 
-Ref clear_templates(Self& self, bool is_report) {
-  templates_of(self, is_report).clear();
+Ref add_shape(Self& self, uint16_t display_flags, uint8_t time_in_force) {
+  unlent_session(self).shapes.insert({display_flags, time_in_force});
   return py::none();
+}
+
+Ref shapes(Self& self) {
+  return py::list(unlent_session(self).shapes,
+                  [](const OuchSession::Shape& shape) { return py::tuple(shape.first, shape.second); });
 }
 
 Ref prepare(Self& self, py::Buffer input, uint64_t cancel_count, bool checks_replaces) {
@@ -175,22 +203,23 @@ Ref take_back(Self& self) {
   std::string input = std::exchange(session.input, {});
   std::unordered_set<std::string> doubtful_tokens = std::exchange(session.doubtful_tokens, {});
   bool are_all_tokens_doubtful = std::exchange(session.are_all_tokens_doubtful, false);
-  std::string missing_template_key = std::exchange(session.missing_template_key, {});
   Ref doubtful = are_all_tokens_doubtful ? py::none() : py::list(doubtful_tokens, py::bytes);
-  return py::tuple(py::bytes(input), session.cancel_count, doubtful, py::bytes(missing_template_key));
+  return py::tuple(py::bytes(input), session.cancel_count, doubtful);
 }
 
 PyMethodDef methods[] = {
-    py::def<open>("open"),       py::def<add_template>("add_template"), py::def<clear_templates>("clear_templates"),
-    py::def<prepare>("prepare"), py::def<take_back>("take_back"),       {},
+    py::def<open>("open"),
+    py::def<use_names>("use_names"),
+    py::def<add_shape>("add_shape"),
+    py::def<shapes>("shapes"),
+    py::def<prepare>("prepare"),
+    py::def<take_back>("take_back"),
+    {},
 };
 }  // namespace ouch_session_class
 
 namespace market_context_class {
 using Self = Handle<MarketContext>;
-
-// An entry must fit one flush together with the heads of the entry, the Append and the frame.
-constexpr size_t kEntryBodyBytesMax = kFlushBytesMax - 1024;
 
 Ref open(Self& self, PyObject* engine, PyObject* settings) {
   Ref capsule(PyObject_CallMethod(engine, "port", nullptr));
@@ -200,12 +229,16 @@ Ref open(Self& self, PyObject* engine, PyObject* settings) {
   self.owner = py::make(engine);
   self->engine = static_cast<EnginePort*>(port);
   self->entry_commands_max = read_field<size_t>(settings, "entry_commands");
-  self->entry_bytes_max = std::min(read_field<size_t>(settings, "entry_bytes"), kEntryBodyBytesMax);
+  self->entry_bytes_max = read_field<size_t>(settings, "entry_bytes");
+  self->ring_entries_max = read_field<size_t>(settings, "ring_entries");
+  self->ring_bytes_max = read_field<size_t>(settings, "ring_bytes");
+  self->unsent_bytes_max = read_field<size_t>(settings, "unsent_bytes");
   self->session_commands_max = read_field<size_t>(settings, "session_commands");
   self->command_cost_s = py::real(py::attribute(settings, "command_s"));
   self->burst_s = py::real(py::attribute(settings, "burst_s"));
   self->order_flow_kinds = read_field<std::string>(settings, "order_flow_kinds");
   self->latencies.bounds_ns = read_numbers(settings, "bounds_ns");
+  self->stalls.bounds_ns = self->latencies.bounds_ns;
   self->tables = {.cancel_codes = read_field<std::string>(settings, "cancel_codes"),
                   .reject_codes = read_field<std::string>(settings, "reject_codes"),
                   .reported_kinds = read_field<std::string>(settings, "reported_kinds"),
@@ -213,10 +246,15 @@ Ref open(Self& self, PyObject* engine, PyObject* settings) {
   return py::none();
 }
 
-// The GIL is released only if the call has to wait.
+// Whoever takes the lock without the GIL keeps the loop waiting until it has the GIL again. So the first attempts only
+// wait for the lock to be free.
 Ref lock_engine(Self& self) {
-  bool is_locked = self->engine_mutex.try_lock();
-  if (!is_locked) call_native(Gil::kRelease, [&] { self->engine_mutex.lock(); });
+  constexpr int kAttemptsWithGil = 4;
+  for (int attempt = 0; attempt < kAttemptsWithGil; ++attempt) {
+    if (self->engine_mutex.try_lock()) return py::none();
+    call_native(Gil::kRelease, [&] { std::lock_guard wait(self->engine_mutex); });
+  }
+  call_native(Gil::kRelease, [&] { self->engine_mutex.lock(); });
   return py::none();
 }
 
@@ -248,19 +286,26 @@ Ref charge(Self& self, int64_t meter, PyObject* now_s, PyObject* cost_s) {
   return py::make(ahead_s);
 }
 
-Ref take_latencies(Self& self) {
-  return py::list(self->latencies.take(), [](const auto& key_and_histogram) {
+Ref take_throttled(Self& self) { return py::list(self->meters.take_throttled()); }
+
+Ref take_rows(LatencyHistograms& histograms) {
+  return py::list(histograms.take(), [](const auto& key_and_histogram) {
     const auto& [key, histogram] = key_and_histogram;
     return py::tuple(key, py::list(histogram.counts), histogram.sum_ns, histogram.min_ns, histogram.max_ns);
   });
 }
+
+Ref take_latencies(Self& self) { return take_rows(self->latencies); }
+Ref take_stalls(Self& self) { return take_rows(self->stalls); }
 
 PyMethodDef methods[] = {
     py::def<open>("open"),
     py::def<lock_engine>("__enter__"),
     py::def<unlock_engine>("__exit__"),
     py::def<charge>("charge"),
+    py::def<take_throttled>("take_throttled"),
     py::def<take_latencies>("take_latencies"),
+    py::def<take_stalls>("take_stalls"),
     py::def<apply>("apply"),
     {},
 };
@@ -271,6 +316,12 @@ using Self = Handle<Loop>;
 
 Ref open(Self& self, uint64_t busy_poll_ns) {
   self.target = call_native(Gil::kKeep, [&] { return std::make_shared<Loop>(busy_poll_ns); });
+  return py::none();
+}
+
+Ref record_stalls(Self& self, PyObject* market) {
+  std::shared_ptr<MarketContext> context = Handle<MarketContext>::unwrap(market);
+  self->record_stalls({context, &context->stalls});
   return py::none();
 }
 
@@ -323,15 +374,29 @@ Ref free_lap(Self& self, uint64_t lap) {
   return py::none();
 }
 
-Ref written_to_python(const WalFramer::WrittenRecords& written) {
-  const WalFramer::Position& position = written.position;
-  return py::tuple(position.lap, position.frame_count, position.end_offset, py::list(written.records, py::bytes),
-                   py::bytes(written.digest.view()), written.committed);
+Ref extend_wal(Self& self, size_t stripes) {
+  self->extend_wal(stripes);
+  return py::none();
+}
+
+// Returns a `Written` of storage/journal.py for each lap, so that the journal adopts its frames in one call.
+Ref written_to_python(const std::vector<WalFramer::Frame>& frames) {
+  Ref laps = py::list();
+  Ref records = py::list();
+  for (size_t i = 0; i < frames.size(); ++i) {
+    const WalFramer::Frame& frame = frames[i];
+    const WalFramer::Position& position = frame.position;
+    frame.for_each_record([&](View record) { py::append(records, py::bytes(record)); });
+    if (i + 1 < frames.size() && frames[i + 1].position.lap == position.lap) continue;
+    py::append(laps, py::tuple(position.lap, position.frame_count, position.end_offset,
+                               std::exchange(records, py::list()), py::bytes(frame.digest.view()), frame.committed));
+  }
+  return laps;
 }
 
 Ref take_progress(Self& self) {
   Loop::Progress progress = self->take_progress();
-  return py::tuple(to_python(progress.replication), py::list(progress.written, written_to_python));
+  return py::tuple(to_python(progress.replication), written_to_python(progress.written));
 }
 
 Ref serve(Self& self, PyObject* gateways) {
@@ -358,6 +423,11 @@ Ref set_clock(Self& self, int64_t unix_minus_boot_ns) {
 
 Ref submit(Self& self, View records, uint32_t count) {
   self->submit(records, count);
+  return py::none();
+}
+
+Ref hold_orders_back(Self& self, bool holds) {
+  self->hold_orders_back(holds);
   return py::none();
 }
 
@@ -418,6 +488,7 @@ Ref remainder(Self& self) {
 
 PyMethodDef methods[] = {
     py::def<open>("open"),
+    py::def<record_stalls>("record_stalls"),
     py::def<lead>("lead"),
     py::def<begin>("begin"),
     py::def<run>("run"),
@@ -426,6 +497,7 @@ PyMethodDef methods[] = {
     py::def<is_writing_durable_mark>("is_writing_durable_mark"),
     py::def<is_writing_durable_mark>("is_noting"),  // Its released name.
     py::def<free_lap>("free_lap"),
+    py::def<extend_wal>("extend_wal"),
     py::def<take_progress>("take_progress"),
     py::def<serve>("serve"),
     py::def<publish_to>("publish_to"),
@@ -433,6 +505,7 @@ PyMethodDef methods[] = {
     py::def<ring_fd>("ring_fd"),
     py::def<set_clock>("set_clock"),
     py::def<submit>("submit"),
+    py::def<hold_orders_back>("hold_orders_back"),
     py::def<lend>("lend"),
     py::def<recall>("recall"),
     py::def<take_page>("take_page"),
@@ -453,6 +526,7 @@ PyMethodDef functions[] = {{"set_time_slice", set_time_slice_binding, METH_O, nu
 void bind_classes(PyObject* module) {
   Handle<SSL_CTX>::add_class(module, "exchange.native._loop.TlsContext", tls_context_class::methods);
   Handle<Wire>::add_class(module, "exchange.native._loop.Wire", wire_class::methods);
+  Handle<OuchNames>::add_class(module, "exchange.native._loop.OuchNames", ouch_names_class::methods);
   Handle<OuchSession>::add_class(module, "exchange.native._loop.OuchSession", ouch_session_class::methods);
   Handle<MarketContext>::add_class(module, "exchange.native._loop.MarketContext", market_context_class::methods);
   Handle<Loop>::add_class(module, "exchange.native._loop.Loop", loop_class::methods);

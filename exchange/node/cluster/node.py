@@ -28,7 +28,7 @@ from exchange.errors import InvariantViolation, OperatorFault
 from exchange.model.versions.engine_version import ENGINE_VERSION
 from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.model.wire.codec import decode_entry_head
-from exchange.native.loop import WireFactory, new_loop
+from exchange.native.loop import LOOP, WireFactory
 from exchange.node.cluster.clock_guard import ClockGuard
 from exchange.node.cluster.clock_watch import ClockWatch
 from exchange.node.cluster.depositions import DepositionFinder, deposition_logger
@@ -238,6 +238,11 @@ class ClusterNode:
             self._data.close()
         self._host = self._replicator = self._register = self._endpoint = self._data = None
 
+    def _new_loop(self) -> LOOP.Loop:
+        if self._host is None:
+            raise InvariantViolation("NODE_NOT_STARTED")
+        return self._host.new_loop()
+
     def _make_host(self, data: DataDirectory, replicator: Replicator) -> MarketHost:
         self._peers = ForwardingPeers(
             self._cluster,
@@ -349,8 +354,7 @@ class ClusterNode:
             doubt=read_doubt(data.meta),
         )
         self._endpoint_links = self.links_endpoint.links(LOG_PURPOSE, self._log_peers())
-        loops = partial(new_loop, self.config.cpu.busy_poll_us)
-        lendable = GrantResources(data.journal, self._endpoint_links.wire, loops)
+        lendable = GrantResources(data.journal, self._endpoint_links.wire, self._new_loop)
         return Replicator(
             replica,
             data.journal,

@@ -1,7 +1,8 @@
 """Watch memory and the engine's tables: raise alarms, and stop new orders before memory runs out.
 
 The node needs what it uses plus a reserve: a restart holds a snapshot beside the state, and one
-command may cancel every order.
+command may cancel every order. A snapshot follower holds a second engine, and gets only what is
+left below the alarm level, so that it is never the reason to refuse orders.
 """
 
 from __future__ import annotations
@@ -9,11 +10,12 @@ from __future__ import annotations
 import asyncio
 import logging
 
+from exchange.engine.capture import FORK_FROM_ORDERS
 from exchange.engine.port import NATIVE
 from exchange.engine.retirement_views import Usage, table_limits
 from exchange.errors import NotServing, OutcomeUnknown, Overloaded
 from exchange.node.market.core import MarketCore
-from exchange.node.market.memory_limits import memory_limits
+from exchange.node.market.memory_limits import MemoryLimit, memory_limits
 from exchange.node.market.snapshot_pace import SnapshotPace
 
 log = logging.getLogger("lockstep.node")
@@ -25,6 +27,12 @@ CANCEL_BYTES = 600
 GROWTH_BYTES_PER_S = 2 << 30
 """The need grows no faster; the watch looks again before it could cross the limit."""
 PERIOD_S, PERIOD_S_MIN = 1.0, 0.02
+
+LARGE_BYTES = 2 << 20
+"""A smaller snapshot is written in a millisecond or two."""
+
+FOLLOWER_COPIES = 2
+"""Of the snapshot, beside the follower's engine, while it hands it over."""
 
 
 def snapshot_bytes(usage: Usage) -> int:
@@ -40,10 +48,14 @@ class CapacityWatch:
 
     Attributes:
         needed_bytes, limit_bytes: of the tightest memory limit, at the last check.
+        is_state_large: whether the node would fork, or pause for long, to take a snapshot.
+        has_room_for_follower: whether a snapshot follower fits within every limit.
     """
 
     def __init__(self, core: MarketCore, pace: SnapshotPace, configured_bytes: int) -> None:
         self.needed_bytes = self.limit_bytes = 0
+        self.is_state_large = False
+        self.has_room_for_follower = False
         self._core = core
         self._pace = pace
         self._configured_bytes = configured_bytes
@@ -80,11 +92,15 @@ class CapacityWatch:
         self._snapshot_bytes = snapshot_bytes(usage)
         self._largest_bytes = max(self._largest_bytes, self._snapshot_bytes)
         copies = 1.25 if core.engine_name == NATIVE else 5
-        reserve = int(copies * max(self._snapshot_bytes, self._pace.newest_bytes))
+        state_bytes = max(self._snapshot_bytes, self._pace.newest_bytes)
+        reserve = int(copies * state_bytes)
         reserve += CANCEL_BYTES * core.statistics.open_orders
         name, used, limit = max(limits, key=lambda one: (one.used + reserve) / one.limit)
         self.needed_bytes, self.limit_bytes = used + reserve, limit
         share = self.needed_bytes / limit
+        rows = max(usage.full_ids + usage.retired_ids, usage.records + usage.requests)
+        self.is_state_large = rows >= FORK_FROM_ORDERS or state_bytes >= LARGE_BYTES
+        self._check_room_for_follower(limits, reserve, state_bytes)
         is_full = share >= (REOPEN if core.memory.is_closed else FULL)
         core.memory.set(closed=is_full, orders=usage.orders)
         text = (
@@ -94,6 +110,16 @@ class CapacityWatch:
             "orders or shrink the id window: see `exctl capacity show`"
         )
         core.alarms.set("memory", text if share >= ALARM else "")
+
+    # Its engine is no larger than this process, whose own use the first limit shows.
+    def _check_room_for_follower(
+        self, limits: list[MemoryLimit], reserve: int, state_bytes: int
+    ) -> None:
+        follower_bytes = limits[0].used + FOLLOWER_COPIES * state_bytes
+        room = min(ALARM * one.limit - one.used - reserve for one in limits)
+        self.has_room_for_follower = follower_bytes < room
+        if room <= 0 and self._core.snapshots.follower is not None:
+            self._core.snapshots.follower.abandon("memory is short")
 
     async def _make_room(self) -> None:
         try:

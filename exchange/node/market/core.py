@@ -258,12 +258,15 @@ class MarketCore:
         )
         calls = CoreCalls(
             deliver=self._deliver_native,
-            closed_gate=self._gates.closed,
+            closed_gate=self._gates.closed_to_loop,
             has_subscribers=self._is_order_flow_awaited,
             look_again=self._consider_grant,
             on_fault=self._on_fault,
         )
-        return NativePath(parts.engine, settings, self._inbox, calls, parts.busy_poll_us)
+        native = NativePath(parts.engine, settings, self._inbox, calls, parts.busy_poll_us)
+        native.is_overloaded = lambda: self._history.is_behind
+        native.on_throttled = lambda member_id: self._rates.warn(member_id, self._loop.time())
+        return native
 
     @property
     def why_python_path(self) -> str:
@@ -322,11 +325,12 @@ class MarketCore:
 
     @property
     def latencies(self) -> Latencies:
-        """What this node has measured as primary."""
+        """The latencies of orders, and the stalls of the native loop."""
         self._late.settle()
         self._totals.settle()
         if self.native is not None:
             self._latencies.merge(self.native.market.take_latencies())
+            self._latencies.merge_stalls(self.native.market.take_stalls())
         return self._latencies
 
     @property
@@ -341,6 +345,11 @@ class MarketCore:
         self._late.settle()
         self._totals.settle()
         return self._statistics
+
+    @property
+    def snapshots(self) -> SnapshotTaker:
+        """What takes and stores this market's snapshots."""
+        return self._snapshots
 
     @property
     def pending_commands(self) -> int:
@@ -666,6 +675,7 @@ class MarketCore:
     async def _release_later(self, run: Run) -> None:
         await self._history.settle()
         self._committer.release(*run)
+        self._review()
 
     async def _settle(self) -> None:
         self._late.settle()

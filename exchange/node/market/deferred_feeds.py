@@ -30,12 +30,24 @@ _RARE = ~ORDER_FLOW.mask
 Run = list[AppliedEntry]
 """One entry, or several small ones of mere order flow for which nobody here waits."""
 
+RUN_BYTES = 4 << 20
+"""A run ends with the entry that reaches this size, since its batches are joined to be folded."""
+
 
 def runs_of(entries: list[AppliedEntry]) -> Iterator[Run]:
     """Divide consecutive entries. A run costs the event loop little more than one entry."""
     for is_alone, group in groupby(entries, _stands_alone):
-        run = list(group)
-        yield from ([one] for one in run) if is_alone else [run]
+        run: Run = []
+        size = 0
+        for one in group:
+            run.append(one)
+            size += len(one.batch.raw)
+            if is_alone or size >= RUN_BYTES:
+                yield run
+                run = []
+                size = 0
+        if run:
+            yield run
 
 
 def _stands_alone(one: AppliedEntry) -> bool:

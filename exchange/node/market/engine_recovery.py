@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from typing import Any
 
-from exchange.engine.build import AUTO, EXTENSION, build_engine
+from exchange.engine.build import AUTO, EXTENSION, build_engine, prefault_memory
 from exchange.engine.port import Engine
 from exchange.errors import check
 from exchange.feeds.index.event_index import EventIndex
@@ -109,4 +109,5 @@ def recover_engine(
         report.replayed_commands,
         report.seconds,
     )
+    prefault_memory(engine)  # only now: a replay would overtake the thread
     return engine, report

@@ -2,6 +2,8 @@
 
 While all are open, a command needs only its member's rate and room in the queue. Then orders are
 admitted together, and the native path may serve. A closed gate checks each submission.
+
+Load alone can put the event index behind, so the native loop holds orders back for that by itself.
 """
 
 from __future__ import annotations
@@ -26,6 +28,12 @@ NO_ROOM = (
 )
 """What members read too; the alarm tells operators where and what to do."""
 
+INDEX_BEHIND = "the event index is behind"
+
+LOOP_BACKLOG_BYTES_MAX = 512 << 20
+"""With this much waiting for the index, the native loop stops too. It has held orders back long
+before, so only a flood of cancels beside a hung disk gets here."""
+
 
 class AdmissionGate(NamedTuple):
     """One admission check that can refuse commands before the log, such as a full disk.
@@ -39,7 +47,7 @@ class AdmissionGate(NamedTuple):
 
 
 class AdmissionGates:
-    """All admission checks of one market. `closed` may be called on any thread."""
+    """All admission checks of one market. Any thread may ask which one is closed."""
 
     def __init__(
         self,
@@ -66,6 +74,7 @@ class AdmissionGates:
             if not lowers_risk(body):
                 history.refuse_when_behind()
 
+        self._history = history
         self.copy = copy = CopyGate(directory)
         copy.follow()
         self._all = (
@@ -78,7 +87,7 @@ class AdmissionGates:
             AdmissionGate(
                 "unreadable fairness settings", lambda: alarms.text_of(FAIRNESS), fairness
             ),
-            AdmissionGate("the event index is behind", lambda: history.is_behind, index),
+            AdmissionGate(INDEX_BEHIND, lambda: history.is_behind, index),
             AdmissionGate("fairness delays", lambda: delays.is_on),
             AdmissionGate("order tracing", is_traced),
         )
@@ -87,6 +96,15 @@ class AdmissionGates:
         """The name of the first closed gate, or ""."""
         for name, is_closed, _ in self._all:
             if is_closed():
+                return name
+        return ""
+
+    def closed_to_loop(self) -> str:
+        """The name of the first closed gate that keeps the native loop from serving, or ""."""
+        if self._history.backlog_bytes > LOOP_BACKLOG_BYTES_MAX:
+            return INDEX_BEHIND
+        for name, is_closed, _ in self._all:
+            if name != INDEX_BEHIND and is_closed():
                 return name
         return ""
 

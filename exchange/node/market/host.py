@@ -36,8 +36,9 @@ from exchange.model.layout import CodecError
 from exchange.model.store.namespaces import BACKUPS, POLICIES
 from exchange.model.venue.editions import edition_notice
 from exchange.model.venue.venue_settings import EDITION
-from exchange.model.versions.rules_version import NEWEST_RULES, RULES_8
+from exchange.model.versions.rules_version import NEWEST_RULES, RULES_8, RULES_13
 from exchange.model.wire.codec import decode_entry_head
+from exchange.native.loop import LOOP, new_loop
 from exchange.node.archive_replay import ArchiveReplays
 from exchange.node.backup.places import backup_places
 from exchange.node.data.forking import ForkDecision, halt_below
@@ -57,6 +58,7 @@ from exchange.node.market.telemetry import CoreCollector, serve_node_metrics
 from exchange.node.market.valuation_watch import watch_valuations
 from exchange.node.process.clock_health import ClockHealth
 from exchange.node.repair.scrub import Scrubber
+from exchange.node.snapshot_follower import SnapshotFollower
 from exchange.node_api.cluster_ports import ClusterControl
 from exchange.node_api.forwarding.ports import Peers
 from exchange.node_api.ouch.connection import commands_per_turn
@@ -178,6 +180,13 @@ class MarketHost:
         """Whether there is a running market."""
         return self._core is not None
 
+    def new_loop(self) -> LOOP.Loop:
+        """The driver of a follower's next grant. Any thread. Raises OSError."""
+        core = self._core
+        if core is None or core.native is None:
+            return new_loop(self.config.cpu.busy_poll_us)
+        return core.native.new_loop()
+
     @property
     def port(self) -> int:
         """Port of the API; 0 while it is not served."""
@@ -246,6 +255,7 @@ class MarketHost:
             self._traces = OrderTraces(self.config.tracing, "lockstep-node", name)
             core.traces = EntryTraces(self._traces)
         self._capacity = CapacityWatch(core, pace, limits.memory_bytes)
+        core.snapshots.follower = self._snapshot_follower(core, self._capacity)
         core.scrubbed_s = lambda: self.scrub.finished_s
         core.host_facts = partial(self._host_facts, core)
         core.resumed_ns = self._suspension.resumed_ns
@@ -342,11 +352,41 @@ class MarketHost:
         version = engine.rules_version if engine.applied_index else RULES_8
         # Entries that are not applied yet may hold an activation.
         if version == NEWEST_RULES or engine.applied_index == data.journal.last_index:
-            note_own_rules(data, version)
+            self._note_rules(version)
         around.announce_rules(version)
-        record = partial(note_own_rules, data)
         edition = self.config.first_edition()
-        return ActiveRules(version, record, around.announce_rules, around.peer_rules, edition)
+        return ActiveRules(
+            version, self._note_rules, around.announce_rules, around.peer_rules, edition
+        )
+
+    def _note_rules(self, version: int) -> None:
+        note_own_rules(self._data, version)
+        if version >= RULES_13:  # no release that needs a small write-ahead log runs these
+            self._data.journal.allow_wal_growth(self.config.limits.disk_reserve_bytes)
+
+    def _snapshot_follower(
+        self, core: MarketCore, capacity: CapacityWatch
+    ) -> SnapshotFollower | None:
+        if core.engine_name != NATIVE:
+            return None
+        cluster = self.config.cluster
+        is_dr = cluster is not None and cluster.kind == "dr"
+
+        def is_suitable() -> bool:
+            is_awaited = not is_dr or core.role == PRIMARY
+            if not (is_awaited and capacity.is_state_large):
+                return False
+            if not capacity.has_room_for_follower:
+                log.warning("no memory for a snapshot follower; orders will wait for a fork")
+            return capacity.has_room_for_follower
+
+        def applied() -> tuple[int, int, bytes]:
+            next_event_seq = core.last_seq + 1
+            return core.applied_index, next_event_seq, core.events_digest
+
+        return SnapshotFollower(
+            self._data, applied, is_suitable, partial(self.alarms.set, "replay")
+        )
 
     # Snapshot thread.
     def _store_snapshot(

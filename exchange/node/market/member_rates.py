@@ -98,7 +98,7 @@ class MemberRates:
         ahead_s = self._charge(meter, now_s, 0.0)
         room_s = 2 * BURST_S if ahead_s >= BURST_S and lowers_risk() else BURST_S
         if ahead_s >= room_s:
-            self._warn(member_id, now_s)
+            self.warn(member_id, now_s)
             raise Overloaded(
                 "RATE_EXCEEDED",
                 f"the {'account' if account_id else 'member'} sends more than {self._rate} "
@@ -122,7 +122,8 @@ class MemberRates:
             self._charge(member_id, now_s, cost_s)
         return True
 
-    def _warn(self, member_id: int, now_s: float) -> None:
+    def warn(self, member_id: int, now_s: float) -> None:
+        """Log that a member is above its rate, at most once a minute."""
         if now_s < self._warn_at_s.get(member_id, now_s):
             return
         self._warn_at_s[member_id] = now_s + WARN_AGAIN_S

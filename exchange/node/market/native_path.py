@@ -18,7 +18,7 @@ from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.native.loop import LOOP, new_loop
 from exchange.node.market.inbox import CallbackQueue
 from exchange.node.market.member_rates import BURST_S
-from exchange.node_api.ouch import reports
+from exchange.node_api.ouch import connection, reports
 from exchange.rpc.access.access_log import RequestOrigin, record_rows
 from exchange.rpc.ports import LentSession, Links
 from exchange.sequencer.applier import AppliedEntry
@@ -34,6 +34,9 @@ PAGE_S, SUBSCRIBED_PAGE_S = 0.1, 0.005
 
 REVIEW_S = 0.25
 """How often the loop's clock is set, or a grant is considered, when nothing else happens."""
+
+RING_ENTRIES, RING_BYTES = 32_768, 256 << 20
+"""The ring's capacity. That is over 2 s of events at 250,000 orders a second."""
 
 
 class MarketSettings(NamedTuple):
@@ -58,6 +61,21 @@ class MarketSettings(NamedTuple):
         """A flag for each kind of event that may wait for a long page."""
         return ORDER_FLOW.flags
 
+    @property
+    def ring_entries(self) -> int:
+        """The most entries that wait in the ring."""
+        return RING_ENTRIES
+
+    @property
+    def ring_bytes(self) -> int:
+        """The most bytes of events that wait in the ring."""
+        return RING_BYTES
+
+    @property
+    def unsent_bytes(self) -> int:
+        """An OUCH session with a longer send queue goes back to Python, which drops it."""
+        return connection.UNSENT_BYTES_MAX
+
 
 class CoreCalls(NamedTuple):
     """What the native path calls in the market.
@@ -79,6 +97,10 @@ class NativePath:
     """Python's side of the native order loop: it takes over its entries and lends it sessions.
 
     Event loop thread, except for the committer's calls (`NativeSide`).
+
+    Attributes:
+        is_overloaded: whether new orders have to wait, while cancels go on.
+        on_throttled: gets each member that the loop has held to its rate.
     """
 
     def __init__(
@@ -101,6 +123,8 @@ class NativePath:
         self._review_timer = self._loop.call_later(REVIEW_S, self._review_on)
         self._is_delivering = False
         self.links: Links | None = None
+        self.is_overloaded: Callable[[], bool] = bool
+        self.on_throttled: Callable[[int], None] = lambda _: None
 
     @property
     def closed_gate(self) -> str:
@@ -108,8 +132,10 @@ class NativePath:
         return self._core.closed_gate()
 
     def new_loop(self) -> LOOP.Loop:
-        """The driver of the next grant. Raises OSError."""
-        return new_loop(self._poll_us)
+        """The driver of the next grant, also a follower's. Any thread. Raises OSError."""
+        loop = new_loop(self._poll_us)
+        loop.record_stalls(self.market)
+        return loop
 
     def begun(self, granted: GrantSubmissions) -> None:
         """Read its ring after the entries delivered so far."""
@@ -157,8 +183,11 @@ class NativePath:
             self._granted.loop.recall(one.session_id)
 
     def review(self) -> None:
-        """End the grant if a gate has closed."""
-        if self._granted is not None and (gate := self.closed_gate):
+        """End the grant if a gate has closed, and hold orders back during an overload."""
+        if self._granted is None:
+            return
+        self._granted.loop.hold_orders_back(self.is_overloaded())
+        if gate := self.closed_gate:
             self._granted.loop.end(gate)
 
     def catch_up(self) -> None:
@@ -212,6 +241,8 @@ class NativePath:
 
     def _review_on(self) -> None:
         self._review_timer = self._loop.call_later(REVIEW_S, self._review_on)
+        for member_id in self.market.take_throttled():
+            self.on_throttled(member_id)
         if self._granted is None:
             self._core.look_again()
         else:

@@ -5,6 +5,10 @@ goes on while a snapshot is made and stored (`exchange.engine.capture`). Where t
 the engine is held for another one if somebody asked for it, and the log says so; for one that
 merely fell due no market stands still: an operator is told. Event loop thread.
 
+One that fell due is left to a follower process if there is one, which spares the node the fork
+(`exchange.node.snapshot_follower`). One that somebody asks for is of the node's own state, and ends
+that process.
+
 A crash in the middle leaves what was stored before: a snapshot is none until its manifest is
 written (`storage.snapshots`), and a child process that captures holds nothing but its memory.
 """
@@ -42,6 +46,16 @@ class EngineQuery(Protocol):
         """What `read` returns."""
 
 
+class Follower(Protocol):
+    """Rebuilds the engine's state from the log, in another process."""
+
+    async def capture(self) -> Captured | None:
+        """The state after the newest entry applied; None if the engine has to capture it."""
+
+    def abandon(self, why: str) -> None:
+        """Make a `capture` in progress end soon."""
+
+
 class SnapshotTaker:
     """Takes and stores snapshots of a running engine, one at a time; `stop` ends it.
 
@@ -52,6 +66,9 @@ class SnapshotTaker:
         pace: is told of each that is taken.
         alarm: takes what an operator should know; "" = it is over.
         on_fault: a snapshot could not be stored; the node must stop.
+
+    Attributes:
+        follower: is tried first for a snapshot that fell due.
     """
 
     def __init__(
@@ -70,6 +87,10 @@ class SnapshotTaker:
         self._pace = pace
         self._alarm = alarm
         self._on_fault = on_fault
+        self.follower: Follower | None = None
+        self._following = asyncio.Lock()
+        self._is_due = False
+        self._ending = 0  # how many callers wait for the follower's end
         self._capturing = asyncio.Lock()
         self._capture: Capture | None = None
         self._task: asyncio.Task[SnapshotResult] | None = None
@@ -81,6 +102,7 @@ class SnapshotTaker:
 
         Raises NotServing before the first entry, and when the node stops.
         """
+        await self._end_follower("a snapshot was requested")
         try:
             return await self._shared(may_hold=True)
         except CaptureLost:  # of one that was due, and would not hold the engine
@@ -89,7 +111,10 @@ class SnapshotTaker:
     async def create_when_due(self, *, may_hold: bool) -> None:
         """As `create`, for nobody in particular; `may_hold`: no trading waits for the engine."""
         try:
-            await (self.create() if may_hold else self._shared(may_hold=False))
+            if may_hold:
+                await self.create()
+            elif not await self._left_to_follower():
+                await self._shared(may_hold=False)
         except CaptureLost as lost:
             self._alarm(NONE_TAKEN.format(lost=lost))
         except NotServing as reason:
@@ -137,6 +162,7 @@ class SnapshotTaker:
         self._open = False
         if self._capture is not None:
             self._capture.abandon()
+        await self._end_follower("the node is stopping")
         if self._task is not None:
             await asyncio.wait([self._task])
         async with self._capturing:
@@ -151,6 +177,37 @@ class SnapshotTaker:
         finally:
             self._capture = None
 
+    # A replay takes long, so what falls due meanwhile, such as a day's end, gets one more after it.
+    async def _left_to_follower(self) -> bool:
+        if self.follower is None:
+            return False
+        self._is_due = True
+        async with self._following:
+            if self._ending or not self._is_due:
+                return True  # a request, or an earlier waiter, takes it over
+            self._is_due = False
+            self._refuse_when_stopping()
+            if self._task is not None and not self._task.done():
+                return False
+            self._pace.begin()
+            found = await self.follower.capture()
+            if found is None:
+                self._is_due = False  # the fork is of a later entry
+                return False
+            await self._store_captured(found)
+            return True
+
+    async def _end_follower(self, why: str) -> None:
+        if self.follower is None:
+            return
+        self.follower.abandon(why)
+        self._ending += 1
+        try:
+            async with self._following:
+                self._is_due = False
+        finally:
+            self._ending -= 1
+
     async def _shared(self, *, may_hold: bool) -> SnapshotResult:
         if self._task is None or self._task.done():
             self._task = asyncio.create_task(self._create(may_hold=may_hold), name="snapshot")
@@ -158,7 +215,9 @@ class SnapshotTaker:
 
     async def _create(self, *, may_hold: bool) -> SnapshotResult:
         self._pace.begin()
-        found = await self.captured(may_hold=may_hold)
+        return await self._store_captured(await self.captured(may_hold=may_hold))
+
+    async def _store_captured(self, found: Captured) -> SnapshotResult:
         # The event index must reach the snapshot: replay after it makes no older events again.
         # What the captured state has seen was handed over before, so it is delivered by now.
         await self._settle()

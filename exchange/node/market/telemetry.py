@@ -20,7 +20,7 @@ from exchange.node.market.alarms import Alarms
 from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.ports import NodeStatus
 from exchange.rpc.scrape import serve_metrics
-from exchange.sequencer.latency import BOUNDS_NS, Latencies
+from exchange.sequencer.latency import BOUNDS_NS, STALL_NS, Histogram, Latencies
 from exchange.sequencer.ports import PRIMARY
 
 if TYPE_CHECKING:
@@ -101,7 +101,7 @@ class CoreCollector(Collector):
             text = "Since the last complete backup, or else since the venue was created"
             yield GaugeMetricFamily("exchange_backup_age_seconds", text, value=age_s)
         yield from self._more()
-        yield _stages(self._core.latencies)
+        yield from _latencies(self._core.latencies)
 
 
 def _paths(own: NodeStatus, commands: dict[str, int]) -> Iterator[Metric]:
@@ -113,15 +113,26 @@ def _paths(own: NodeStatus, commands: dict[str, int]) -> Iterator[Metric]:
     yield from (serving, sequenced)
 
 
-def _stages(latencies: Latencies) -> Metric:
-    family = HistogramMetricFamily(
+def _latencies(latencies: Latencies) -> Iterator[Metric]:
+    stages = HistogramMetricFamily(
         "exchange_order_stage_seconds", "Time of order entry in each stage", labels=["stage"]
     )
-    bounds = [str(bound_ns / 1e9) for bound_ns in BOUNDS_NS] + ["+Inf"]
     for name, stage in latencies.stages.items():
-        buckets = list(zip(bounds, accumulate(stage.counts), strict=True))
-        family.add_metric([name], [*buckets[::2], buckets[-1]], stage.sum_ns / 1e9)
-    return family
+        stages.add_metric([name], _buckets(stage), stage.sum_ns / 1e9)
+    stalls = HistogramMetricFamily(
+        "exchange_loop_stall_seconds", "Waits of the native loop over 1 ms", labels=["cause"]
+    )
+    for cause, stall in latencies.stalls.items():
+        stalls.add_metric([cause], _buckets(stall, above_ns=STALL_NS), stall.sum_ns / 1e9)
+    yield from (stages, stalls)
+
+
+def _buckets(histogram: Histogram, above_ns: int = 0) -> list[tuple[str, float]]:
+    """Every second bound with its cumulative count, and the total."""
+    totals = list(accumulate(histogram.counts))
+    bounded = zip(BOUNDS_NS[::2], totals[:-1:2], strict=True)
+    buckets = [(str(bound_ns / 1e9), total) for bound_ns, total in bounded if bound_ns > above_ns]
+    return [*buckets, ("+Inf", totals[-1])]
 
 
 def _health(own: NodeStatus, peers: list[NodeStatus]) -> Iterator[Metric]:

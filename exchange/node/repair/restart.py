@@ -11,10 +11,12 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from exchange.errors import InvariantViolation
+from replication.loop_thread import run_at_full_priority
 from storage.errors import CorruptionError
 from storage.events import REPLAY_ACTION
 from storage.marker import MARKER_FILE
@@ -99,7 +101,9 @@ def restart_process() -> None:
         if descriptor > sys.stderr.fileno():
             with suppress(OSError):  # closed meanwhile
                 fcntl.fcntl(descriptor, fcntl.F_SETFD, fcntl.FD_CLOEXEC)
-    os.execve(sys.executable, sys.orig_argv, os.environ | {_RESTARTS_VARIABLE: times})  # noqa: S606
+    environment = os.environ | {_RESTARTS_VARIABLE: times}
+    # The new program starts with the priority of the thread that calls exec.
+    run_at_full_priority(partial(os.execve, sys.executable, sys.orig_argv, environment))
 
 
 def _recent_restarts() -> list[str]:

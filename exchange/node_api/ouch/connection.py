@@ -37,6 +37,7 @@ from exchange.node_api.ouch.fanout import ReportFanout
 from exchange.node_api.ouch.intake import OrderIntake
 from exchange.node_api.ouch.loan import NativeHandoff
 from exchange.node_api.ouch.logins import LoginCredentials
+from exchange.node_api.ouch.loop_names import LoopNames
 from exchange.node_api.ouch.open_orders import note_open_orders
 from exchange.node_api.ouch.reports import OuchReportEncoder
 from exchange.node_api.ouch.requests import OuchRequestDecoder, has_time_to_live, is_full_cancel
@@ -94,6 +95,7 @@ class Listener(Protocol):
     is_open: bool
     intake: OrderIntake
     fanout: ReportFanout
+    names: LoopNames | None
 
     @property
     def session_count(self) -> int:
@@ -229,10 +231,13 @@ class OuchConnection(asyncio.Protocol):
             if self._loan:
                 self._loan.recall()
 
-    def _read(self) -> None:
-        buffer = self._buffer
+    def _lend_if_due(self) -> None:
         if self._loan and self._loan.is_due and not (self.is_waiting or self._ended.done()):
             self._wait(partial(self._lend, self._loan))
+
+    def _read(self) -> None:
+        buffer = self._buffer
+        self._lend_if_due()
         for _ in range(RUN):
             if not buffer or self.is_waiting or self._ended.done():
                 return
@@ -353,7 +358,7 @@ class OuchConnection(asyncio.Protocol):
                 self._transport.resume_reading()
 
     async def _watch(self) -> None:
-        """Revocation, heartbeats, timeouts and checkpoints."""
+        """Revocation, heartbeats, timeouts, loans and checkpoints."""
         leased_at = time.monotonic()
         # Sessions tick in groups, which share a wake-up without holding up the event loop.
         group = self._listener.session_count // SESSIONS_PER_TICK
@@ -375,6 +380,7 @@ class OuchConnection(asyncio.Protocol):
                 self._has_heard = False
                 list(self._soup.receive(_HEARTBEAT, now))  # orders bypass the session's framer
             self._write(self._soup.tick(now))
+            self._lend_if_due()  # so that a quiet session's next order finds it in the loop
             period_s = self._listener.session_count / CHECKPOINTS_PER_S
             if self._stream and self._stream.is_checkpoint_due(period_s):
                 self._spawn(self._checkpoint)
@@ -503,6 +509,7 @@ class OuchConnection(asyncio.Protocol):
                 requests=self._requests,
                 reports=self._reports,
                 stream=stream,
+                names=self._listener.names,
             )
 
     def _authenticate(self, login: soup.SoupLogin) -> OuchPort:

@@ -13,6 +13,7 @@ from exchange.model.batches.batch import EventBatch
 from exchange.node_api.ouch.connection import OuchConnection, commands_per_turn
 from exchange.node_api.ouch.fanout import ReportFanout
 from exchange.node_api.ouch.intake import OrderIntake
+from exchange.node_api.ouch.loop_names import LoopNames
 from exchange.node_api.ouch.reports import NAMES
 from exchange.node_api.ouch.wire_transport import HANDSHAKE_S, WireAcceptor
 from exchange.protocols.ouch import OuchPort
@@ -43,6 +44,7 @@ class OuchListener:
         self.shutdown, self.is_native = shutdown, native
         self.intake = OrderIntake(core, commands_per_turn(config))
         self.fanout = ReportFanout(core.directory, native=native)
+        self.names: LoopNames | None = None
         self.endpoint = ""
         self.is_open = False
         self._server: asyncio.Server | None = None
@@ -76,6 +78,8 @@ class OuchListener:
                     message = f"cannot listen on ouch.listen = {listen!r}: {error.strerror}"
                     raise OperatorFault(f"{message}; choose another address") from error
         self.endpoint = join_address(host, self._server.sockets[0].getsockname()[1])
+        if self.core.native is not None:
+            self.names = LoopNames(self.core.directory)
         self.core.on_batch = self._on_batch
         self.core.is_batch_awaited = lambda: len(self.fanout) > 0
 
@@ -123,6 +127,8 @@ class OuchListener:
             del self._sessions[port.member_id][port]
 
     def _on_batch(self, batch: EventBatch) -> None:
+        if self.names is not None:
+            self.names.on_batch(batch)
         if batch.kinds & NAMES.mask:
             for connection in self._connections:
                 connection.forget_names()

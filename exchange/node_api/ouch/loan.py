@@ -10,6 +10,7 @@ from exchange.errors import ExchangeError
 from exchange.native.loop import LOOP
 from exchange.node_api.ouch.fanout import Receiver, ReportFanout
 from exchange.node_api.ouch.intake import Sender
+from exchange.node_api.ouch.loop_names import LoopNames
 from exchange.node_api.ouch.reports import OuchReportEncoder
 from exchange.node_api.ouch.requests import OuchRequestDecoder
 from exchange.node_api.ouch.stream import SequencedStream
@@ -33,6 +34,7 @@ class NativeHandoff:
 
     Args:
         unread: the connection's input buffer, which goes to the loop and comes back.
+        names: without them, every new order ends the loan.
     """
 
     def __init__(
@@ -46,12 +48,13 @@ class NativeHandoff:
         requests: OuchRequestDecoder,
         reports: OuchReportEncoder,
         stream: SequencedStream,
+        names: LoopNames | None = None,
     ) -> None:
         self.session_id, self.origin = requests.session_id, connection.origin
         self.session, self.wire = LOOP.OuchSession(), transport.wire
         self.session.open(self.session_id, *reports.port, reports.is_strict)
-        requests.template.share(self.session, 0)
-        reports.template.share(self.session, 1)
+        if names is not None:
+            self.session.use_names(names.native)
         self.is_lent = False
         self._connection, self._transport, self._unread = connection, transport, unread
         self._borrower, self._fanout = borrower, fanout
@@ -78,6 +81,8 @@ class NativeHandoff:
         self._borrower.catch_up()
         began_s, number = time.monotonic(), self._stream.number
         requests = self._requests
+        for shape in requests.shapes:
+            self.session.add_shape(*shape)
         has_shapes = requests.is_strict and len(requests.shapes) > 1
         checks_replaces = has_shapes or self._reports.replaced.has_unseen
         self.session.prepare(self._unread, requests.cancels, checks_replaces)
@@ -105,13 +110,12 @@ class NativeHandoff:
     def returned(self) -> None:
         """Python reads and reports again, from the next entry on."""
         reports = self._reports
-        self._unread[:], self._requests.cancels, doubtful, missing = self.session.take_back()
+        self._unread[:], self._requests.cancels, doubtful = self.session.take_back()
         if doubtful is None:
             reports.replaced.doubt_all()
         else:
             reports.replaced.doubt(*doubtful)
-        if missing:
-            reports.template(missing)
+        self._requests.shapes.update(self.session.shapes())
         self.is_lent = False
         self._fanout.add(self._connection, reports)
         self._transport.watch_queue()

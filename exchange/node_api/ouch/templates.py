@@ -21,24 +21,17 @@ class Templates(dict[bytes, bytes]):
 
     def __init__(self, make: Callable[[bytes], bytes]) -> None:
         self._make = make
-        self._session: OuchSession | None = None
-        self._table = 0
 
     def __missing__(self, key: bytes) -> bytes:
         if len(self) >= TEMPLATES:
             self.cache_clear()
         made = self[key] = self._make(key)
-        if self._session is not None:
-            self._session.add_template(self._table, key, made)
         return made
 
     def share(self, session: OuchSession, table: int) -> None:
-        """Keep a copy in a session of the native loop, which cannot call Python."""
-        self._session, self._table = session, table
+        """Only clears the cache, since the native loop needs no templates. A released name."""
         self.cache_clear()
 
     def cache_clear(self) -> None:
         """Forget all, because reference data has changed."""
         self.clear()
-        if self._session is not None:
-            self._session.clear_templates(self._table)

@@ -56,7 +56,12 @@ class Desk final : public EnginePort {
 
   void answer(const NewOrder& m) {
     OrderState order{.member_id = m.member_id,
+                     .account_id = m.account_id,
+                     .instrument_id = m.instrument_id,
+                     .side = m.side,
                      .ord_type = OrdType::LIMIT_,
+                     .time_in_force = m.time_in_force,
+                     .flags = m.flags,
                      .leaves_qty = m.order_qty,
                      .price = m.price,
                      .cl_ord_id = m.cl_ord_id};
@@ -92,14 +97,14 @@ class Desk final : public EnginePort {
   std::string batch_;
 };
 
-// Python's part: it takes the packet that the loop stopped at, and makes the templates.
+// Python's part: it takes the packet that the loop stopped at, unless that is an order for the loop.
 void serve_in_python(OuchSession& one) {
-  if (!one.missing_template_key.empty()) one.report_templates[std::exchange(one.missing_template_key, {})].resize(69);
-  auto learn = [&](const std::string& key) {
-    return one.order_templates[key] = Desk::record(CommandKind::NEW_ORDER_, one.id, NewOrder{one.member_id});
+  auto template_of = [&](View message) {
+    auto order = one.names->order_of(message, one.member_id, one.is_strict);
+    return order ? Desk::record(CommandKind::NEW_ORDER_, one.id, *order) : std::string();
   };
   std::string body;
-  if (one.input.size() >= 2 && !ouch::read_order(one.input, one.prefix, learn, body))
+  if (one.input.size() >= 2 && !ouch::read_order(one.input, one.prefix, template_of, body))
     one.input.erase(0, 2u + static_cast<uint8_t>(one.input[1]));
 }
 
@@ -123,14 +128,20 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   MarketContext market{.engine = &desk,
                        .entry_commands_max = 6,
                        .entry_bytes_max = data[0] & 4 ? 200u : 4096u,
-                       .session_commands_max = 4};
+                       .session_commands_max = 4,
+                       .ring_entries_max = 1024,
+                       .ring_bytes_max = 4 << 20};
   market.order_flow_kinds = std::string(256, 1);
   market.tables = {std::string(256, 'U'), {'\0', 'O', 'Z'}, std::string(256, 1), std::string(256, 0)};
   market.command_cost_s = data[0] & 8 ? 0.1 : 0, market.burst_s = 1;
   OrderEntryMachine orders(market, 1, 0);
   std::shared_ptr<OuchSession> sessions[2];
+  auto names = std::make_shared<OuchNames>();
+  names->set_instrument(1, "ABC", false);
   for (uint32_t at : {0u, 1u}) {
     OuchSession& one = *(sessions[at] = std::make_shared<OuchSession>());
+    names->set_account(at + 1, at + 1, "main", false);
+    one.names = names;
     one.id = one.member_id = at + 1, one.prefix = kPrefixes[at], one.is_strict = data[0] & 1,
     one.checks_replaces = data[0] & 2;
   }
@@ -144,7 +155,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     OrderEntryMachine::LentSession* lent = orders.find(session->id);
     int step = kind / 2 % kSteps;
     if (step == kInput) session->input += bytes;
-    if (step == kInput && lent && !lent->is_ready) orders.on_input(*lent, 0);
+    if (step == kInput && lent && !lent->has_input) orders.on_input(*lent, 0);
     if (step == kRecall && lent) orders.give_back(*lent);
     if (step == kLend && !lent)
       take_page(), serve_in_python(*session), require(orders.lend(session, 0), "a loan is refused");
@@ -153,11 +164,15 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       require(draft->command_count <= market.entry_commands_max &&
                   draft->entry.size() <= kBatchHead + market.entry_bytes_max,
               "an entry is too large");
-      auto send = [&](uint32_t id, View packets) { return uncounted[id] += count_packets(packets), bytes.empty(); };
+      auto send = [&](uint32_t id, View packets) {
+        uncounted[id] += count_packets(packets);
+        return bytes.size();  // Any unsent byte makes it a slow reader.
+      };
       orders.answer(desk.apply(draft->entry), send, [] { return uint64_t{0}; });
     }
     auto no_gateways = [](auto&, uint64_t) {};
-    require(orders.draft_entry(++index, 0, 0, no_gateways) || !orders.has_work(), "the loop would spin");
+    require(orders.draft_entry(++index, /*bytes_max*/ 1 << 20, 0, 0, no_gateways) || !orders.has_work(),
+            "the loop would spin");
   });
   orders.give_back_all(), take_page();
   return 0;

@@ -1,11 +1,13 @@
 // A codec for the frequent OUCH 4.2 messages: SoupBinTCP packets to command records, and events to packets.
 //
-// What depends on names and code tables comes from templates that node_api/ouch makes and caches;
-// this code frames and fills in token, shares, price and ids. It leaves all other messages to that
-// package, which is also its specification.
+// What depends on names and code tables comes from templates, which node_api/ouch or the native loop
+// makes; an empty one means that there is none. This code frames and fills in token, shares, price and
+// ids. It leaves all other messages to that package, which is also its specification.
 #pragma once
 
 #include <algorithm>
+#include <cstring>
+#include <stdexcept>
 #include <string>
 
 #include "batch_index.hpp"
@@ -19,6 +21,8 @@ constexpr int64_t kPriceUnit = 100'000;
 constexpr uint32_t kMarketPrice = 0x7FFFFFFF, kMarketHours = 99'998;
 constexpr uint64_t kDayNs = 86'400'000'000'000;
 constexpr char kLimit = 2;
+constexpr View kBlankToken = "              ";
+static_assert(kBlankToken.size() == kToken);
 
 // Byte offsets.
 namespace enter {
@@ -41,6 +45,12 @@ constexpr size_t qty = 1, order = 9;
 namespace report {
 constexpr size_t time = 4, token = 12, fields = 26, shares = 27, price = 39, reference = 52;
 }
+namespace execution {
+constexpr size_t shares = 26, price = 30, liquidity = 34, match = 35, size = 43;
+}
+namespace cancellation {
+constexpr size_t shares = 26, reason = 30, size = 31;
+}
 namespace event {
 constexpr char accepted = 1, trade = 3, canceled = 4, expired = 6, terms = 12;
 }
@@ -53,9 +63,15 @@ T little(View from, size_t at) {
 
 inline uint32_t big(View from, size_t at) { return __builtin_bswap32(little<uint32_t>(from, at)); }
 
+// Overwrites bytes that `to` already has. This runs for every field, and std::string::replace costs far more.
+inline void put_bytes(std::string& to, size_t at, View bytes) {
+  if (at + bytes.size() > to.size()) throw std::out_of_range("an OUCH template is too short");
+  std::memcpy(to.data() + at, bytes.data(), bytes.size());
+}
+
 template <class T>
 void put(std::string& to, size_t at, T value) {
-  to.replace(at, sizeof value, reinterpret_cast<const char*>(&value), sizeof value);
+  put_bytes(to, at, {reinterpret_cast<const char*>(&value), sizeof value});
 }
 
 // Both in network order; 0 where the value does not fit.
@@ -78,10 +94,11 @@ size_t read_order(View data, View prefix, Template& record_of, std::string& body
       limit == kMarketPrice || (seconds && seconds < kMarketHours) || big(message, enter::min_qty))
     return 0;
   std::string key(message);
-  key.replace(enter::token, kToken, kToken, 'x');
+  std::memset(key.data() + enter::token, 'x', kToken);
   put<uint32_t>(key, enter::shares, 0);
   put<uint32_t>(key, enter::price, 0);
   std::string record = record_of(key);
+  if (record.empty()) return 0;
   record.resize(command::id);
   record.append(1, static_cast<char>(prefix.size() + token.size())).append(prefix).append(token);
   put(record, 0, static_cast<uint16_t>(record.size()));
@@ -158,11 +175,12 @@ struct Reporter {
   bool is_reduced(View order) const { return owns(order) && id(order).size() > prefix.size() + kToken; }
 
   void send(std::string& packet, char kind, View order) {
-    std::string token(id(order).substr(prefix.size()));
-    token.resize(kToken, ' ');
-    packet.replace(0, report::time, {'\0', static_cast<char>(packet.size() - 2), 'S', kind});
+    const char head[] = {'\0', static_cast<char>(packet.size() - 2), 'S', kind};
+    put_bytes(packet, 0, {head, sizeof head});
     put(packet, report::time, time);
-    emit(packet.replace(report::token, kToken, token));
+    put_bytes(packet, report::token, kBlankToken);
+    put_bytes(packet, report::token, id(order).substr(prefix.size(), kToken));
+    emit(packet);
   }
 
   bool accepted(View order) {
@@ -173,6 +191,7 @@ struct Reporter {
     put<uint64_t>(key, 0, 0);
     put<uint32_t>(key, state::session, 0);
     std::string packet = accepted_of(key);
+    if (packet.empty()) return false;
     put(packet, report::shares, shares(little<int64_t>(order, state::leaves)));
     put(packet, report::price, price(little<int64_t>(order, state::price)));
     put(packet, report::reference, __builtin_bswap64(little<uint64_t>(order, 0)));
@@ -186,11 +205,11 @@ struct Reporter {
     char aggressor = content[trade::aggressor];
     for (View order : {buy, sell}) {
       if (!owns(order)) continue;
-      std::string packet(report::fields, '\0');
-      put(packet, packet.size(), shares(little<int64_t>(content, trade::qty)));
-      put(packet, packet.size(), price(little<int64_t>(content, trade::price)));
-      packet += aggressor == order[state::side] ? 'R' : aggressor ? 'A' : 'O';
-      put(packet, packet.size(), __builtin_bswap64(little<uint64_t>(content, 0)));
+      std::string packet(execution::size, '\0');
+      put(packet, execution::shares, shares(little<int64_t>(content, trade::qty)));
+      put(packet, execution::price, price(little<int64_t>(content, trade::price)));
+      packet[execution::liquidity] = aggressor == order[state::side] ? 'R' : aggressor ? 'A' : 'O';
+      put(packet, execution::match, __builtin_bswap64(little<uint64_t>(content, 0)));
       send(packet, 'E', order);
     }
     return true;
@@ -199,9 +218,9 @@ struct Reporter {
   bool ended(View content) {
     View order = content.substr(canceled::order);
     if (!owns(order) || is_reduced(order)) return false;
-    std::string packet(report::fields, '\0');
-    put(packet, packet.size(), shares(little<int64_t>(content, canceled::qty)));
-    packet += cancel_codes.at(little<uint8_t>(content, 0));
+    std::string packet(cancellation::size, '\0');
+    put(packet, cancellation::shares, shares(little<int64_t>(content, canceled::qty)));
+    packet[cancellation::reason] = cancel_codes.at(little<uint8_t>(content, 0));
     send(packet, 'C', order);
     return true;
   }

@@ -159,7 +159,7 @@ class GatewayLinkMachine {
     const Admission admission{.market = market,
                               .draft = draft,
                               .commands_max = (draft.command_count + market.entry_commands_max + 1) / 2,
-                              .bytes_max = (draft.entry.size() + market.entry_bytes_max) / 2,
+                              .bytes_max = (draft.entry.size() + draft.bytes_max) / 2,
                               .unix_ns = unix_ns,
                               .now_ns = now_ns,
                               .now_s = static_cast<double>(now_ns) / 1e9};

@@ -5,6 +5,8 @@
 
 #include "events/event_links.hpp"
 #include "io/gateway_links.hpp"
+#include "io/session_sockets.hpp"
+#include "io/stall_meter.hpp"
 #include "log/wal_framer.hpp"
 #include "orders/order_entry_machine.hpp"
 
@@ -22,7 +24,7 @@ class Loop {
   // What the replica and the journal have yet to adopt.
   struct Progress {
     ReplicationMachine::Progress replication;
-    std::vector<WalFramer::WrittenRecords> written;
+    std::vector<WalFramer::Frame> written;
   };
 
   // The state of order entry at the end of a grant, from which Python's sequencer continues.
@@ -34,13 +36,21 @@ class Loop {
 
   // After each flush, the loop polls for `busy_poll_ns` before it sleeps.
   explicit Loop(uint64_t busy_poll_ns) : busy_poll_ns_(busy_poll_ns) {
-    if (!all_inputs_.add(wakeup_signal_.fd(), kWakeupKey)) throw_errno();
-    if (!link_inputs_.add(wakeup_signal_.fd(), kWakeupKey)) throw_errno();
+    for (Poller* poller : {&all_inputs_, &link_inputs_}) {
+      if (!poller->add(wakeup_signal_.fd(), kWakeupKey)) throw_errno();
+      if (!poller->add(session_sockets_.writable_fd(), kWritableKey)) throw_errno();
+    }
   }
 
   ~Loop() {
     return_links();
     return_sessions();
+  }
+
+  // Has `run` add its stalls to these histograms, by `StallMeter::Cause`. Call this before `begin`.
+  void record_stalls(std::shared_ptr<LatencyHistograms> stalls) {
+    Lock lock(mutex_);
+    stalls_ = std::move(stalls);
   }
 
   // Sets up order entry. A primary calls this before `begin`.
@@ -71,6 +81,7 @@ class Loop {
     ShortTimeSlice short_slice;
     Lock lock(mutex_);
     try {
+      meter_.emplace(stalls_);
       blocked_since_ns_ = kNotBlocked;
       read_links();
       while (replication().is_active()) {
@@ -88,6 +99,8 @@ class Loop {
       flush_outputs();
       throw;
     }
+    meter_->begin_step(StallMeter::kIdle);
+    meter_.reset();
     return replication().begin_write();
   }
 
@@ -112,6 +125,10 @@ class Loop {
     update([&] { wal_.value().free_lap(lap); });
   }
 
+  void extend_wal(size_t stripes) {
+    update([&] { wal_.value().extend(stripes); });
+  }
+
   // While the loop's thread is blocked, this call reads the links in its place, so heartbeats and fencing go on.
   Progress take_progress() {
     Lock lock(mutex_);
@@ -132,13 +149,19 @@ class Loop {
     unix_minus_boot_ns_ = unix_minus_boot_ns;
   }
 
-  // Queues `count` command records from Python. If they do not fit, the grant ends.
+  // Queues `count` command records from Python.
   void submit(View records, uint32_t count) {
     update([&] {
-      if (!replication().is_active()) return;
-      bool is_queued = orders_.value().submit(records, count);
-      if (!is_queued) replication().end("large batches");
+      if (replication().is_active()) orders_.value().submit(records, count);
     });
+  }
+
+  // While `holds` is set, OUCH sessions can only cancel, and Python decides on the gateways' commands.
+  void hold_orders_back(bool holds) {
+    Lock lock(mutex_);
+    if (holds == orders_.value().holds_orders_back()) return;
+    orders_->hold_orders_back(holds);
+    wake();
   }
 
   // Reads and answers the gateway links from now on.
@@ -165,15 +188,11 @@ class Loop {
   bool lend(std::shared_ptr<OuchSession> session, std::shared_ptr<Wire> wire) {
     Lock lock(mutex_);
     if (!replication().is_active()) return false;
-    if (!wire->try_lend()) return false;
-    bool is_accepted = all_inputs_.add(wire->fd(), session->id);
-    if (is_accepted) is_accepted = orders_.value().lend(session, monotonic_ns());
-    if (!is_accepted) {
-      all_inputs_.remove(wire->fd());
-      wire->give_back();
+    if (!session_sockets_.add(session->id, std::move(wire))) return false;
+    if (!orders_.value().lend(session, monotonic_ns())) {
+      session_sockets_.remove(session->id);
       return false;
     }
-    session_wires_[session->id] = std::move(wire);
     wake();
     return true;
   }
@@ -210,7 +229,8 @@ class Loop {
   // The keys in the pollers. An OUCH session's key is its id, which is below all of these.
   static constexpr uint64_t kWakeupKey = uint64_t{1} << 32;
   static constexpr uint64_t kGatewaysKey = kWakeupKey + 1;
-  static constexpr uint64_t kFirstLinkKey = kWakeupKey + 2;
+  static constexpr uint64_t kWritableKey = kWakeupKey + 2;
+  static constexpr uint64_t kFirstLinkKey = kWakeupKey + 3;
 
   static constexpr uint64_t kNsPerMs = 1'000'000;
   static constexpr uint64_t kStalledAfterNs = 5 * kNsPerMs;
@@ -243,12 +263,22 @@ class Loop {
   }
 
   // Runs work that may block. If that throws, the lock stays released.
-  void run_unlocked(Lock& lock, auto&& work) {
+  void run_unlocked(Lock& lock, StallMeter::Cause cause, auto&& work) {
     blocked_since_ns_ = monotonic_ns();
     lock.unlock();
+    meter_->begin_step(cause);
     work();
-    lock.lock();
+    relock(lock);
     blocked_since_ns_ = kNotBlocked;
+  }
+
+  // Under the lock, the loop's thread reads, decodes, encodes and sends.
+  void relock(Lock& lock) {
+    if (!lock.try_lock()) {
+      meter_->begin_step(StallMeter::kLock);
+      lock.lock();
+    }
+    meter_->begin_step(StallMeter::kSockets);
   }
 
   // Does what the machines have asked for: sends their frames, returns sockets to Python, and signals the ring.
@@ -296,11 +326,7 @@ class Loop {
 
   // Returns the sockets of the sessions that the order entry machine has given back.
   void return_released_wires() {
-    for (uint32_t session_id : std::exchange(orders_->released_session_ids, {})) {
-      std::shared_ptr<Wire> wire = session_wires_.extract(session_id).mapped();
-      all_inputs_.remove(wire->fd());
-      wire->give_back();
-    }
+    for (uint32_t session_id : std::exchange(orders_->released_session_ids, {})) session_sockets_.remove(session_id);
   }
 
   // --- Reading sockets ---
@@ -328,8 +354,10 @@ class Loop {
 
   void read_session(uint32_t session_id, uint64_t now_ns) {
     OrderEntryMachine::LentSession* lent = orders_->find(session_id);
-    if (!lent || lent->is_ready) return;
-    bool is_open = session_wires_.at(session_id)->read(lent->session->input);
+    if (!lent) return;
+    if (lent->is_held) session_sockets_.pause(session_id);
+    if (lent->has_input) return;
+    bool is_open = session_sockets_.read(session_id, lent->session->input);
     if (is_open)
       orders_->on_input(*lent, now_ns);
     else
@@ -348,6 +376,14 @@ class Loop {
     return next_timer_ns_ - std::min(next_timer_ns_, log_time_ns);
   }
 
+  // Why the loop has nothing to do.
+  StallMeter::Cause cause_of_wait() {
+    if (!replication().unwritten().empty()) return StallMeter::kCheckpoint;
+    if (!orders_) return StallMeter::kIdle;
+    if (orders_->in_flight()) return StallMeter::kFollower;
+    return orders_->is_ring_full() ? StallMeter::kRing : StallMeter::kIdle;
+  }
+
   // Sleeps until there is input or something falls due, and reads that input.
   void wait_and_read(Lock& lock) {
     bool may_draft = orders_ && !orders_->in_flight();
@@ -356,17 +392,22 @@ class Loop {
     uint64_t now_ns = monotonic_ns();
     uint64_t wait_ns = kLongestWaitNs;
     if (wal_->needs_durable_mark()) wait_ns = durable_mark_due_ns_ - std::min(durable_mark_due_ns_, now_ns);
-    if (takes_orders) wait_ns = std::min(wait_ns, ns_until_timer());
+    if (takes_orders) {
+      orders_->release_held_sessions(now_ns);
+      session_sockets_.resume_if([&](uint32_t session_id) { return !orders_->find(session_id)->has_input; });
+      wait_ns = std::min({wait_ns, ns_until_timer(), orders_->release_due_ns() - now_ns});
+    }
     bool is_busy_polling = now_ns < busy_poll_until_ns_;
     if (is_busy_polling || (may_draft && has_waiting_commands())) wait_ns = 0;
     int wait_ms = static_cast<int>((wait_ns + kNsPerMs - 1) / kNsPerMs);
     Poller& poller = takes_orders ? all_inputs_ : link_inputs_;
 
     is_waiting_ = true;
+    meter_->begin_step(cause_of_wait());
     lock.unlock();
     std::span<const epoll_event> events = poller.wait(wait_ms);
     if (is_busy_polling && events.empty()) sched_yield();
-    lock.lock();
+    relock(lock);
     is_waiting_ = false;
     wakeup_signal_.clear();
 
@@ -383,6 +424,8 @@ class Loop {
         read_link(key - kFirstLinkKey);
       else if (key == kGatewaysKey)
         gateways_->read_for_loop();
+      else if (key == kWritableKey)
+        session_sockets_.flush_writable();
       else if (key != kWakeupKey)
         read_session(static_cast<uint32_t>(key), now_ns);
     }
@@ -396,18 +439,25 @@ class Loop {
     if (!has_waiting_commands() && ns_until_timer() > 0) return;
     // The engine comes first in the lock order, so the loop's lock has to be released to wait for it.
     Lock engine_lock(market_->engine_mutex, std::try_to_lock);
-    if (!engine_lock.owns_lock()) run_unlocked(lock, [&] { engine_lock.lock(); });
+    if (!engine_lock.owns_lock()) run_unlocked(lock, StallMeter::kQuery, [&] { engine_lock.lock(); });
     next_timer_ns_ = market_->engine->next_timer_ns();
     uint64_t unix_now_ns = unix_ns();
     uint64_t now_ns = monotonic_ns();
+    size_t bytes_max = wal_->frame_bytes_max();
+    if (orders_->is_submission_too_large(bytes_max)) replication().end("large batches");
     if (!replication().may_propose(boot_ns())) return;
 
     auto admit_gateways = [&](OrderEntryMachine::Draft& draft, uint64_t epoch) {
       if (!gateways_) return;
-      gateways_->update(
-          [&](GatewayLinkMachine& machine) { machine.admit(*market_, draft, epoch, unix_now_ns, now_ns); });
+      gateways_->update([&](GatewayLinkMachine& machine) {
+        if (orders_->holds_orders_back())
+          machine.pass_all();
+        else
+          machine.admit(*market_, draft, epoch, unix_now_ns, now_ns);
+      });
     };
-    bool is_drafted = orders_->draft_entry(replication().last_index() + 1, unix_now_ns, now_ns, admit_gateways);
+    bool is_drafted =
+        orders_->draft_entry(replication().last_index() + 1, bytes_max, unix_now_ns, now_ns, admit_gateways);
     if (is_drafted) replication().propose(orders_->in_flight()->entry);
   }
 
@@ -415,9 +465,14 @@ class Loop {
 
   // Writes a frame or a durable mark, or begins a lap. Returns false if none of these can be done now.
   bool advance_wal(Lock& lock) {
-    bool has_entries = !replication().unwritten().empty();
-    if (has_entries && wal_->fits(replication().unwritten())) {
-      write_entries(lock);
+    std::span<const LogEntry> entries = replication().next_flush(wal_->frame_bytes_max());
+    bool has_entries = !entries.empty();
+    if (has_entries && entries[0].bytes.size() > wal_->frame_bytes_max()) {
+      replication().end("large batches");
+      return true;
+    }
+    if (has_entries && wal_->fits(entries)) {
+      write_entries(lock, entries.size());
       return true;
     }
     if (wal_->needs_durable_mark()) {
@@ -430,11 +485,12 @@ class Loop {
     return wal_->try_begin_lap();
   }
 
-  void write_entries(Lock& lock) {
-    std::vector<LogEntry> entries = replication().begin_write();
-    uint64_t committed = is_clustered_ ? replication().committed() : 0;
+  void write_entries(Lock& lock, size_t count) {
+    std::vector<LogEntry> entries = replication().begin_write(count);
+    // A follower may know of committed entries that a later flush writes.
+    uint64_t committed = is_clustered_ ? std::min(replication().committed(), entries.back().index) : 0;
     WalFramer::Frame frame = wal_->next_frame(entries, committed);
-    run_unlocked(lock, [&] {
+    run_unlocked(lock, StallMeter::kDisk, [&] {
       write_to_wal(frame.write);
       sync_wal();
     });
@@ -442,7 +498,7 @@ class Loop {
     durable_mark_due_ns_ = now_ns + kDurableMarkDelayNs;
     busy_poll_until_ns_ = now_ns + busy_poll_ns_;
     if (orders_) orders_->in_flight()->times.written_ns = now_ns;
-    queue_for_journal(std::move(frame.written));
+    written_.push_back(std::move(frame));
     replication().flushed(entries.back().index, entries.back().digest);
     if (wal_->is_key_used_up()) replication().end("a new encryption salt");
   }
@@ -450,34 +506,25 @@ class Loop {
   void write_durable_mark(Lock& lock) {
     is_writing_durable_mark_ = true;
     WalFramer::FileWrite mark = wal_->mark_durable();
-    run_unlocked(lock, [&] { write_to_wal(mark); });
+    run_unlocked(lock, StallMeter::kDisk, [&] { write_to_wal(mark); });
     is_writing_durable_mark_ = false;
   }
 
   // A full disk can cause a short write without an error, which counts as a failure too.
   void write_to_wal(const WalFramer::FileWrite& write) const {
-    ssize_t size;
-    do {
-      size = pwrite(wal_fd_, write.bytes.data(), write.bytes.size(), static_cast<off_t>(write.offset));
-    } while (size < 0 && errno == EINTR);
-    if (size != std::ssize(write.bytes)) throw_errno(size < 0 ? errno : EIO);
+    write.for_each_part([&](size_t offset, View part) {
+      ssize_t size;
+      do {
+        size = pwrite(wal_fd_, part.data(), part.size(), static_cast<off_t>(offset));
+      } while (size < 0 && errno == EINTR);
+      if (size != std::ssize(part)) throw_errno(size < 0 ? errno : EIO);
+    });
   }
 
   void sync_wal() const {
     while (fdatasync(wal_fd_) != 0) {
       if (errno != EINTR) throw_errno();
     }
-  }
-
-  // Records of the same lap are merged, so that the journal adopts them in one call.
-  void queue_for_journal(WalFramer::WrittenRecords newest) {
-    if (!written_.empty() && written_.back().position.lap == newest.position.lap) {
-      std::vector<std::string>& lap_records = written_.back().records;
-      std::ranges::move(newest.records, std::back_inserter(lap_records));
-      newest.records = std::move(lap_records);
-      written_.pop_back();
-    }
-    written_.push_back(std::move(newest));
   }
 
   // --- Applying and answering an entry ---
@@ -491,20 +538,16 @@ class Loop {
 
     Lock engine_lock(market_->engine_mutex, std::defer_lock);
     EnginePort::Result result;
-    run_unlocked(lock, [&] {
+    run_unlocked(lock, StallMeter::kQuery, [&] {
       engine_lock.lock();
+      meter_->begin_step(StallMeter::kEngine);
       draft.times.committed_ns = monotonic_ns();
       result = market_->engine->apply(draft.entry);
       draft.times.matched_ns = monotonic_ns();
     });
     next_timer_ns_ = market_->engine->next_timer_ns();
 
-    auto send_packets = [&](uint32_t session_id, View packets) {
-      Wire& wire = *session_wires_.at(session_id);
-      bool is_accepted = wire.send(packets);
-      if (!is_accepted) wire.close("the client reads too slowly");
-      return wire.queued_bytes() == 0;
-    };
+    auto send_packets = [&](uint32_t session_id, View packets) { return session_sockets_.send(session_id, packets); };
     orders_->answer(result, send_packets, monotonic_ns);
     if (gateways_) gateways_->update([&](GatewayLinkMachine& machine) { answer_gateways(machine); });
     if (event_links_) publish_events();
@@ -537,19 +580,21 @@ class Loop {
   EventFd wakeup_signal_;  // Interrupts the wait of the loop's thread.
   EventFd ring_signal_;
   Poller all_inputs_;
-  Poller link_inputs_;  // Has only the replication links and the wakeup.
+  Poller link_inputs_;  // Has no input of clients.
+  SessionSockets session_sockets_{all_inputs_};
 
   std::optional<ReplicationMachine> replication_;
   std::optional<WalFramer> wal_;
-  std::vector<WalFramer::WrittenRecords> written_;  // The journal has yet to adopt these.
+  std::vector<WalFramer::Frame> written_;  // The journal has yet to adopt these.
   std::shared_ptr<MarketContext> market_;
   std::shared_ptr<GatewayLinks> gateways_;
   std::shared_ptr<EventLinks> event_links_;
   std::optional<OrderEntryMachine> orders_;  // Only a primary has one.
   Wires links_;  // The replication links, in the order of the grant's peers.
   std::string envelope_;
-  std::unordered_map<uint32_t, std::shared_ptr<Wire>> session_wires_;  // By the id of a lent OUCH session.
   int wal_fd_ = -1;
+  std::shared_ptr<LatencyHistograms> stalls_;
+  std::optional<StallMeter> meter_;  // Only the loop's thread uses it, also without the lock.
 
   int64_t unix_minus_boot_ns_ = 0;
   uint64_t next_timer_ns_ = 0;  // In log time. It starts as due, so that the first pass asks the engine.

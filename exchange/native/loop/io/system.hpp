@@ -113,14 +113,14 @@ class EventFd {
   bool is_set_ = false;  // Saves the system call when nothing changes.
 };
 
-// An epoll instance that reports which descriptors are readable, each by the key that it was added with.
+// An epoll instance that reports which descriptors are ready, each by the key that it was added with.
 class Poller {
  public:
   int fd() const { return fd_; }
 
   // Returns false, with `errno` set, if the descriptor cannot be watched.
-  bool add(int fd, uint64_t key) {
-    epoll_event event{EPOLLIN, {.u64 = key}};
+  bool add(int fd, uint64_t key, uint32_t events = EPOLLIN) {
+    epoll_event event{events, {.u64 = key}};
     return epoll_ctl(fd_, EPOLL_CTL_ADD, fd, &event) == 0;
   }
 

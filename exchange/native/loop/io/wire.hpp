@@ -114,6 +114,12 @@ class Wire {
     if (!is_lent_) fd_.close();
   }
 
+  // Whether Python's reader has dealt with all that it has received from a replication link.
+  bool is_reader_idle() {
+    Lock lock(mutex_);
+    return !is_reader_busy_ && frames_.for_python.empty() && frames_.is_between_frames();
+  }
+
   // Makes the loop the reader. Returns false if the wire is lent or closed, or Python is in the middle of a frame.
   bool try_lend() {
     Lock lock(mutex_);
@@ -145,6 +151,7 @@ class Wire {
   // The result may be empty, and is nullopt once the link has ended.
   std::optional<std::string> receive_frames(int timeout_ms) {
     std::unique_lock lock(mutex_);
+    is_reader_busy_ = false;
     reader_wakeup_.wait(lock, [&] { return !is_lent_ || !frames_.for_python.empty() || is_closed(); });
     if (!is_lent_) frames_.pass_to_python();
     if (frames_.for_python.empty()) {
@@ -158,6 +165,7 @@ class Wire {
         frames_.pass_to_python();
       }
     }
+    is_reader_busy_ = !frames_.for_python.empty();
     return std::exchange(frames_.for_python, {});
   }
 
@@ -275,6 +283,7 @@ class Wire {
   size_t send_offset_ = 0;  // The queue is sent up to here.
   bool is_at_eof_ = false;
   bool is_lent_ = false;
+  bool is_reader_busy_ = false;  // `receive_frames` has returned frames, and was not called again.
   bool is_released_ = false;
 };
 

@@ -35,6 +35,11 @@ Ref propose(Self& self, View entry) {
 Ref on_frame(Self& self, size_t peer, View frame) { return py::make(self.value().on_frame(peer, frame)); }
 Ref begin_write(Self& self) { return to_python(self.value().begin_write()); }
 
+Ref begin_flush(Self& self, size_t bytes_max) {
+  size_t count = self.value().next_flush(bytes_max).size();
+  return to_python(self->begin_write(count));
+}
+
 Ref flushed(Self& self, uint64_t index, View digest) {
   self.value().flushed(index, Digest(digest));
   return py::none();
@@ -56,6 +61,7 @@ PyMethodDef methods[] = {
     py::def<propose>("propose"),
     py::def<on_frame>("on_frame"),
     py::def<begin_write>("begin_write"),
+    py::def<begin_flush>("begin_flush"),
     py::def<flushed>("flushed"),
     py::def<take_outbox>("take_outbox"),
     {},

@@ -51,9 +51,9 @@ class LinkFrames {
     View stop_reason;
     while (rest.size() > kHeadBytes && stop_reason.empty()) {
       size_t size = frame_size(rest);
-      if (size > kFlushBytesMax)
+      if (size > kUnwrittenBytesMax)
         stop_reason = "large batches";
-      else if (for_python.size() > kFlushBytesMax)
+      else if (for_python.size() > kDeclinedBytesMax)
         stop_reason = "the replica lags";
       if (!stop_reason.empty() || size > rest.size()) break;
 
@@ -75,6 +75,7 @@ class LinkFrames {
   static constexpr size_t kCrcAt = 4;
   static constexpr size_t kHeadBytes = 8;  // The length and the CRC.
   static constexpr char kDataKind = 16;
+  static constexpr size_t kDeclinedBytesMax = 128 << 10;  // This is about a minute of heartbeats.
 
   static uint32_t length_field(View frame) { return load<uint32_t>(frame.data()); }
 

@@ -28,14 +28,12 @@ class LogRecordEncoder {
   // The number of bytes that a record adds to its entry.
   size_t overhead() const { return cipher_ ? kEncryptedOverhead : kPlainOverhead; }
 
-  std::string encode(const LogEntry& entry) {
-    std::string record;
-    record.reserve(overhead() + entry.bytes.size());
+  // Appends the entry's record to `out`.
+  void encode(const LogEntry& entry, std::string& out) {
     if (cipher_)
-      write_encrypted(entry, record);
+      write_encrypted(entry, out);
     else
-      write_plain(entry, record);
-    return record;
+      write_plain(entry, out);
   }
 
  private:
@@ -53,29 +51,31 @@ class LogRecordEncoder {
     if (!has_succeeded) throw std::runtime_error("cannot encrypt a log record");
   }
 
-  static void write_plain(const LogEntry& entry, std::string& record) {
-    append(record, /*crc*/ uint32_t{0}, kLogFormat, /*reserved*/ uint16_t{0}, entry.index);
-    record += entry.digest.view();
-    append(record, static_cast<uint32_t>(entry.bytes.size()));
-    record += entry.bytes;
-    store_crc(record, 0);
+  static void write_plain(const LogEntry& entry, std::string& out) {
+    size_t record_start = out.size();
+    append(out, /*crc*/ uint32_t{0}, kLogFormat, /*reserved*/ uint16_t{0}, entry.index);
+    out += entry.digest.view();
+    append(out, static_cast<uint32_t>(entry.bytes.size()));
+    out += entry.bytes;
+    store_crc(out, record_start);
   }
 
-  void write_encrypted(const LogEntry& entry, std::string& record) {
+  void write_encrypted(const LogEntry& entry, std::string& out) {
     // The database's name, a zero byte and the record's key are authenticated, so a misplaced record is detected.
     std::string associated_data("log\0", 4);
     append(associated_data, __builtin_bswap64(entry.index));
 
-    record += key_name_;
-    append(record, __builtin_bswap32(encrypted_count_));
+    size_t record_start = out.size();
+    out += key_name_;
+    append(out, __builtin_bswap32(encrypted_count_));
     ++encrypted_count_;
-    record += entry.digest.view();
-    record += entry.bytes;
-    record.append(kTagBytes, '\0');
+    out += entry.digest.view();
+    out += entry.bytes;
+    out.append(kTagBytes, '\0');
 
     // The digest and the entry are encrypted in place.
-    uint8_t* text = reinterpret_cast<uint8_t*>(record.data()) + kHeaderBytes;
-    int text_size = static_cast<int>(record.size()) - kHeaderBytes - kTagBytes;
+    uint8_t* text = reinterpret_cast<uint8_t*>(out.data()) + record_start + kHeaderBytes;
+    int text_size = static_cast<int>(out.size() - record_start) - kHeaderBytes - kTagBytes;
     const uint8_t* nonce = text - kNonceBytes;
     uint8_t* tag = text + text_size;
     int associated_size = static_cast<int>(associated_data.size());

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "digest.hpp"
@@ -15,13 +16,12 @@
 
 namespace lockstep::loop {
 
-// The limits of one flush. Together with each entry's overhead, this much fits a lap of the write-ahead log.
-constexpr size_t kFlushBytesMax = 128 << 10;
+// The limits of one flush. A single entry may be larger.
+constexpr size_t kFlushBytesMax = 1 << 20;
 constexpr size_t kFlushEntriesMax = 1024;
 
-// The limits of what may wait for Python's `Replica` to adopt it.
-constexpr size_t kUnadoptedBytesMax = 16 << 20;
-constexpr size_t kUnadoptedEntriesMax = 1 << 16;
+// A follower holds at most this much that it has not written. A primary's send window keeps it below that.
+constexpr size_t kUnwrittenBytesMax = 16 << 20;
 
 // An entry of the log, with its index and the chain digest up to it.
 struct LogEntry {
@@ -101,11 +101,10 @@ class ReplicationMachine {
   }
 
   // Only one entry is in flight at a time, and commands that arrive meanwhile share the next one.
-  // This call ends the grant if the lease has run out or the replica lags.
+  // This call ends the grant if the lease has run out.
   bool may_propose(uint64_t now_ns) {
     if (!is_primary_) return false;
     if (now_ns >= lease_until_ns_) end("no lease");
-    if (is_replica_lagging()) end("the replica lags");
     return is_active() && committed_ == last_index_;
   }
 
@@ -137,10 +136,26 @@ class ReplicationMachine {
 
   const std::vector<LogEntry>& unwritten() const { return unwritten_; }
 
-  // Hands over the entries to flush next. The driver then calls `flushed` with the last of them.
-  std::vector<LogEntry> begin_write() {
-    unwritten_bytes_ = 0;
-    return std::exchange(unwritten_, {});
+  // The unwritten entries that the next flush takes: at least one, if there is any, and otherwise within `bytes_max`.
+  std::span<const LogEntry> next_flush(size_t bytes_max) const {
+    bytes_max = std::min(bytes_max, kFlushBytesMax);
+    size_t count = 0;
+    size_t size = 0;
+    while (count < std::min(unwritten_.size(), kFlushEntriesMax)) {
+      size += unwritten_[count].bytes.size();
+      if (count > 0 && size > bytes_max) break;
+      ++count;
+    }
+    return {unwritten_.data(), count};
+  }
+
+  // Hands over the first `count` unwritten entries. The driver then calls `flushed` with the last of them.
+  std::vector<LogEntry> begin_write(size_t count = SIZE_MAX) {
+    auto end = unwritten_.begin() + static_cast<ptrdiff_t>(std::min(count, unwritten_.size()));
+    std::vector<LogEntry> entries(std::make_move_iterator(unwritten_.begin()), std::make_move_iterator(end));
+    unwritten_.erase(unwritten_.begin(), end);
+    for (const LogEntry& entry : entries) unwritten_bytes_ -= entry.bytes.size();
+    return entries;
   }
 
   void flushed(uint64_t index, const Digest& digest) {
@@ -166,7 +181,6 @@ class ReplicationMachine {
                       .peers = peers_,
                       .end_reason = end_reason_};
     for (Peer& peer : peers_) peer.is_heard = false;
-    unadopted_bytes_ = 0;
     return progress;
   }
 
@@ -178,10 +192,6 @@ class ReplicationMachine {
   bool refuse(View reason) {
     end(reason);
     return false;
-  }
-
-  bool is_replica_lagging() const {
-    return unadopted_bytes_ >= kUnadoptedBytesMax || unadopted_.size() >= kUnadoptedEntriesMax;
   }
 
   void send(size_t peer, const auto& message) {
@@ -196,7 +206,6 @@ class ReplicationMachine {
     unwritten_.push_back({.index = last_index_, .digest = digest, .bytes = std::string(entry)});
     unadopted_.push_back(unwritten_.back());
     unwritten_bytes_ += entry.size();
-    unadopted_bytes_ += entry.size();
   }
 
   // Rule 1 of replication: an entry commits when the primary and every counted member have flushed it.
@@ -231,14 +240,12 @@ class ReplicationMachine {
     if (message->prev_index != last_index_ || message->prev_digest != last_digest_.view())
       return refuse("a gap in the log");
     const std::vector<View>& entries = message->entries;
-    if (unwritten_bytes_ + body.size() > kFlushBytesMax || unwritten_.size() + entries.size() > kFlushEntriesMax)
-      return refuse("large batches");
+    if (unwritten_bytes_ + body.size() > kUnwrittenBytesMax) return refuse("large batches");
 
     // The whole chain is verified before any entry is appended.
     std::vector<Digest> digests{last_digest_};
     for (View entry : entries) digests.push_back(digests.back().chained_with(entry));
     if (digests.back().view() != message->last_digest) return refuse("a damaged append");
-    if (is_replica_lagging()) return refuse("the replica lags");
 
     for (size_t i = 0; i < entries.size(); ++i) append_entry(entries[i], digests[i + 1]);
     committed_ = std::max(committed_, std::min(message->committed, last_index_));
@@ -263,9 +270,9 @@ class ReplicationMachine {
   uint64_t applied_index_ = 0;
 
   std::vector<LogEntry> unwritten_;  // The driver has yet to take these for the write-ahead log.
-  std::vector<LogEntry> unadopted_;  // The replica has yet to take these.
+  // The replica has yet to take these. Only then can the write-ahead log be reused, so its size bounds them.
+  std::vector<LogEntry> unadopted_;
   size_t unwritten_bytes_ = 0;
-  size_t unadopted_bytes_ = 0;
 };
 
 }  // namespace lockstep::loop

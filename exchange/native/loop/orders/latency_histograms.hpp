@@ -1,4 +1,4 @@
-// The latency histograms of the orders that the loop takes from sockets.
+// The histograms of the loop's order latencies and stalls.
 #pragma once
 
 #include <algorithm>
@@ -10,7 +10,7 @@
 
 namespace lockstep::loop {
 
-// Latency histograms by stage and by member, which exchange/sequencer/latency.py adds to its own. Thread-safe.
+// Histograms of durations by key, which exchange/sequencer/latency.py adds to its own. Thread-safe.
 class LatencyHistograms {
  public:
   // The stages of an order's path, as `STAGES` in latency.py. They are negative so that they differ from member ids.
@@ -27,7 +27,7 @@ class LatencyHistograms {
   // The inclusive upper bounds of the buckets. Set them before the first `add`.
   std::vector<uint64_t> bounds_ns;
 
-  // Records that `count` commands took `latency_ns`. `key` is a stage or a member's id.
+  // Records that `count` commands took `latency_ns`. `key` is a stage, a member's id or the cause of a stall.
   void add(int64_t key, uint64_t latency_ns, uint64_t count) {
     std::lock_guard lock(mutex_);
     Histogram& histogram = histograms_[key];

@@ -41,9 +41,6 @@ struct AccessLogRow {
 // The order entry state machine of a primary for one grant. Not thread-safe.
 class OrderEntryMachine {
  public:
-  // At either limit, no session is read until Python empties the ring. Python's own queue, which it bounds, goes on.
-  static constexpr size_t kRingEntriesMax = 1024;
-  static constexpr size_t kRingBytesMax = 4 << 20;
   // At either size Python is called, so that a query never waits long for it to fold the ring.
   static constexpr size_t kPageEntries = 256;
   static constexpr size_t kPageBytes = 512 << 10;
@@ -54,7 +51,8 @@ class OrderEntryMachine {
   struct LentSession {
     std::shared_ptr<OuchSession> session;
     uint64_t arrived_ns = 0;  // When its input was last read, on the monotonic clock.
-    bool is_ready = false;  // It waits for its turn in `ready_sessions_`.
+    bool has_input = false;  // It is in `ready_sessions_` or `held_sessions_`.
+    bool is_held = false;
     bool needs_python = false;  // The batch has an event that the session cannot report.
     std::string output{};
     uint32_t output_packet_count = 0;
@@ -65,6 +63,7 @@ class OrderEntryMachine {
   struct Draft {
     uint64_t index = 0;
     uint64_t ts_ns = 0;
+    size_t bytes_max = 0;  // Of its command records.
     uint32_t command_count = 0;
     uint32_t submission_count = 0;  // The entry starts with this many of Python's submissions.
     std::string entry{};  // It has only command records until `draft_entry` adds the head.
@@ -103,24 +102,50 @@ class OrderEntryMachine {
   bool is_ring_urgent = false;
 
   OrderEntryMachine(MarketContext& market, uint64_t epoch, uint64_t last_ts_ns)
-      : market_(market), epoch_(epoch), last_ts_ns_(last_ts_ns) {}
+      : market_(market),
+        epoch_(epoch),
+        last_ts_ns_(last_ts_ns),
+        ring_entries_max_(market.ring_entries_max),
+        ring_bytes_max_(market.ring_bytes_max) {}
 
   std::optional<Draft>& in_flight() { return in_flight_; }
   const std::vector<AppliedEntry>& ring_entries() const { return ring_.entries; }
   uint64_t last_ts_ns() const { return last_ts_ns_; }
   uint64_t drafted_submissions() const { return drafted_submissions_; }
   bool is_ring_empty() const { return ring_.entries.empty() && ring_.returned_sessions.empty(); }
-  bool is_ring_full() const { return ring_.entries.size() >= kRingEntriesMax || ring_.batch_bytes >= kRingBytesMax; }
-  bool has_work() const { return queued_.submission_count > 0 || (!ready_sessions_.empty() && !is_ring_full()); }
+  // While it is, no socket is read. Python's own queue goes on.
+  bool is_ring_full() const {
+    return ring_.entries.size() >= ring_entries_max_ || ring_.batch_bytes >= ring_bytes_max_;
+  }
+  bool has_work() const { return !submissions_.empty() || (!ready_sessions_.empty() && !is_ring_full()); }
+  bool holds_orders_back() const { return holds_orders_back_; }
+  // When `release_held_sessions` has something to do, on the monotonic clock.
+  uint64_t release_due_ns() const { return release_due_ns_; }
 
-  // Queues command records from Python. Returns false if they would leave the sessions less than half an entry.
-  bool submit(View records, uint32_t count) {
-    if (2 * (queued_.command_count + count) > market_.entry_commands_max) return false;
-    if (2 * (queued_.entry.size() + records.size()) > market_.entry_bytes_max) return false;
-    queued_.entry += records;
-    queued_.command_count += count;
-    ++queued_.submission_count;
-    return true;
+  // Queues command records from Python, which bounds this queue. They go into one entry together.
+  void submit(View records, uint32_t count) {
+    submissions_.push_back({.records = std::string(records), .command_count = count});
+  }
+
+  // Whether Python's next submission is too large for any entry of at most `bytes_max`.
+  bool is_submission_too_large(size_t bytes_max) const {
+    return !submissions_.empty() && kEntryHeadBytes + submissions_.front().records.size() > bytes_max;
+  }
+
+  // While this is set, sessions are read only as far as their next order or Replace.
+  void hold_orders_back(bool holds) {
+    if (holds_orders_back_ && !holds) release_due_ns_ = 0;
+    holds_orders_back_ = holds;
+  }
+
+  // Gives all held sessions another turn, if one of them may go on.
+  void release_held_sessions(uint64_t now_ns) {
+    if (now_ns < release_due_ns_) return;
+    release_due_ns_ = kNever;
+    for (LentSession* lent : std::exchange(held_sessions_, {})) {
+      lent->is_held = false;
+      ready_sessions_.push_back(lent);
+    }
   }
 
   // Takes over a session, to which Python has reported all entries that it took from the ring. Returns false if
@@ -144,10 +169,10 @@ class OrderEntryMachine {
     return it == sessions_.end() ? nullptr : &it->second;
   }
 
-  // The driver calls this after it has added to a session's input. It adds no more while the session `is_ready`.
+  // The driver calls this after it has added to a session's input. It adds no more while the session `has_input`.
   void on_input(LentSession& lent, uint64_t now_ns) {
     lent.arrived_ns = now_ns;
-    lent.is_ready = true;
+    lent.has_input = true;
     ready_sessions_.push_back(&lent);
   }
 
@@ -160,6 +185,7 @@ class OrderEntryMachine {
     released_session_ids.push_back(session_id);
     is_ring_urgent = true;
     std::erase(ready_sessions_, &lent);
+    std::erase(held_sessions_, &lent);
     auto it = sessions_by_prefix_.equal_range(lent.session->prefix).first;
     while (it->second != &lent) ++it;
     sessions_by_prefix_.erase(it);
@@ -172,15 +198,12 @@ class OrderEntryMachine {
 
   // Makes the next entry `in_flight`, or returns false if no command waits and no timer is due. The caller holds the
   // engine's lock. `admit_gateways(draft, epoch)` adds the commands of the gateway links.
-  bool draft_entry(uint64_t index, uint64_t unix_ns, uint64_t now_ns, auto&& admit_gateways) {
-    Draft& draft = in_flight_.emplace(std::exchange(queued_, {}));
-    draft.index = index;
+  bool draft_entry(uint64_t index, size_t bytes_max, uint64_t unix_ns, uint64_t now_ns, auto&& admit_gateways) {
+    Draft& draft = in_flight_.emplace(Draft{.index = index});
+    draft.bytes_max = std::min(market_.entry_bytes_max, bytes_max - kEntryHeadBytes);
     draft.ts_ns = std::max(unix_ns, last_ts_ns_);
     draft.times.sequenced_ns = now_ns;
-    if (!is_ring_full()) {
-      admit_gateways(draft, epoch_);
-      admit_sessions(draft, unix_ns, now_ns);
-    }
+    admit_commands(draft, unix_ns, now_ns, admit_gateways);
     bool is_empty = draft.command_count == 0 && draft.submission_count == 0;
     if (is_empty && market_.engine->next_timer_ns() > draft.ts_ns) {
       in_flight_.reset();
@@ -193,7 +216,7 @@ class OrderEntryMachine {
   }
 
   // Sends the reports for the entry in flight, which is committed and applied, and moves it to the ring.
-  // `send(session_id, packets)` returns false if the client reads too slowly. `clock_ns()` reads the monotonic clock.
+  // `send(session_id, packets)` returns the size of the session's send queue. `clock_ns()` reads the monotonic clock.
   void answer(const EnginePort::Result& result, auto&& send, auto&& clock_ns) {
     View batch = result.batch;
     bool is_applied = ouch::little<uint16_t>(batch, kBatchStatusAt) == kStatusApplied &&
@@ -209,8 +232,8 @@ class OrderEntryMachine {
       }
       ring_.packets_sent[lent->session->id] += lent->output_packet_count;
       if (lent->output_packet_count > 0) {
-        bool keeps_up = send(lent->session->id, View(lent->output));
-        if (!keeps_up) slow_readers.push_back(lent);
+        size_t unsent_bytes = send(lent->session->id, View(lent->output));
+        if (unsent_bytes > market_.unsent_bytes_max) slow_readers.push_back(lent);
       }
       lent->output.clear();
       lent->output_packet_count = 0;
@@ -226,13 +249,31 @@ class OrderEntryMachine {
     is_ring_urgent = false;
     had_last_page_rare_event_ = ring_.has_rare_event;
     is_next_entry_awaited_ |= !ring_.returned_sessions.empty();
+    ring_entries_max_ = next_ring_limit(market_.ring_entries_max, ring_.entries.size());
+    ring_bytes_max_ = next_ring_limit(market_.ring_bytes_max, ring_.batch_bytes);
     return std::exchange(ring_, {});
   }
 
  private:
+  // Command records from Python that belong into one entry.
+  struct Submission {
+    std::string records;
+    uint32_t command_count;
+  };
+
+  static constexpr uint64_t kNever = UINT64_MAX;
   static constexpr size_t kEntryHeadBytes = 40;
   static constexpr uint16_t kEntryFormat = 1;
   static constexpr uint16_t kStatusApplied = 0;
+
+  // The ring's capacity is for a pause of Python. Under a lasting overload it would only let queries and kill switches
+  // wait for ever longer pages. So after a long page, each further one has to be shorter, down to a 32nd of the
+  // capacity.
+  static size_t next_ring_limit(size_t capacity, size_t last_page) {
+    size_t long_page = std::max<size_t>(capacity / 32, 1);
+    if (last_page < long_page) return capacity;
+    return std::clamp(last_page / 4 * 3, long_page, capacity);
+  }
 
   uint32_t count_commands_in_flight(uint32_t session_id) const {
     if (!in_flight_) return 0;
@@ -243,40 +284,99 @@ class OrderEntryMachine {
     return count;
   }
 
+  void take_submission(Draft& draft) {
+    const Submission& submission = submissions_.front();
+    draft.entry += submission.records;
+    draft.command_count += submission.command_count;
+    ++draft.submission_count;
+    submissions_.pop_front();
+  }
+
+  // Whether the next submission would leave the sockets less than half of the entry.
+  bool is_next_submission_large(const Draft& draft) const {
+    const Submission& next = submissions_.front();
+    if (2 * (draft.command_count + next.command_count) > market_.entry_commands_max) return true;
+    return 2 * (draft.entry.size() + next.records.size()) > draft.bytes_max;
+  }
+
+  // Python's queue comes first, with up to half of the entry. A larger submission gets an entry of its own, but not
+  // twice in a row while the sockets have commands.
+  void admit_commands(Draft& draft, uint64_t unix_ns, uint64_t now_ns, auto&& admit_gateways) {
+    while (!submissions_.empty() && !is_next_submission_large(draft)) take_submission(draft);
+    bool is_large_one_next = draft.submission_count == 0 && !submissions_.empty();
+    bool is_sockets_turn = !is_large_one_next || was_last_entry_large_;
+    if (is_sockets_turn && !is_ring_full()) {
+      admit_gateways(draft, epoch_);
+      admit_sessions(draft, unix_ns, now_ns);
+    }
+    was_last_entry_large_ = is_large_one_next && draft.command_count == 0;
+    if (was_last_entry_large_) take_submission(draft);
+  }
+
   // Sessions take turns, so a flood from one delays another's cancel by only a few entries.
   void admit_sessions(Draft& draft, uint64_t unix_ns, uint64_t now_ns) {
-    using enum OuchSession::ReadStatus;
-    double now_s = static_cast<double>(now_ns) / 1e9;
     for (size_t turns_left = ready_sessions_.size(); turns_left > 0; --turns_left) {
       size_t count_max = std::min({market_.session_commands_max, market_.entry_commands_max - draft.command_count,
-                                   (market_.entry_bytes_max - draft.entry.size()) / kCommandBytesMax});
+                                   (draft.bytes_max - draft.entry.size()) / kCommandBytesMax});
       if (count_max == 0 && draft.command_count > 0) return;
       LentSession& lent = *ready_sessions_.front();
-      OuchSession& session = *lent.session;
       ready_sessions_.pop_front();
-
-      // Python takes over at the member's rate limit, or if not even an empty entry has room for a command.
-      OuchSession::ReadStatus status = kNeedsPython;
-      uint32_t count = 0;
-      if (!market_.is_over_rate(session.member_id, now_s) && count_max > 0)
-        status = session.read(*market_.engine, count_max, draft.entry, count);
-      if (count > 0) {
-        market_.charge(session.member_id, now_s, count);
-        draft.access_rows.push_back({.log_index = draft.index,
-                                     .ts_ns = draft.ts_ns,
-                                     .arrival_ts_ns = unix_ns - (now_ns - lent.arrived_ns),
-                                     .session_id = session.id,
-                                     .member_id = session.member_id,
-                                     .first_command_no = draft.command_count,
-                                     .command_count = count});
-        draft.arrived_ns.push_back(lent.arrived_ns);
-        draft.command_count += count;
-      }
-
-      lent.is_ready = status == kWaitsForNextEntry;
-      if (lent.is_ready) ready_sessions_.push_back(&lent);
-      if (status == kNeedsPython) give_back(lent);
+      // Python takes over if not even an empty entry has room for a command.
+      if (count_max == 0)
+        give_back(lent);
+      else
+        take_turn(lent, draft, count_max, unix_ns, now_ns);
     }
+  }
+
+  // As in `MemberRates`, cancels have a second burst of room beyond the member's rate.
+  void take_turn(LentSession& lent, Draft& draft, size_t count_max, uint64_t unix_ns, uint64_t now_ns) {
+    using enum OuchSession::ReadStatus;
+    OuchSession& session = *lent.session;
+    double now_s = static_cast<double>(now_ns) / 1e9;
+    double excess_s = market_.rate_excess_s(session.member_id, now_s);
+    if (excess_s >= market_.burst_s) {
+      throttle(lent, now_s + excess_s - market_.burst_s);
+      return;
+    }
+
+    uint32_t count = 0;
+    bool is_over_rate = excess_s >= 0;
+    auto status = session.read(*market_.engine, count_max, draft.entry, count, is_over_rate || holds_orders_back_);
+    if (count > 0) {
+      market_.charge(session.member_id, now_s, count);
+      draft.access_rows.push_back({.log_index = draft.index,
+                                   .ts_ns = draft.ts_ns,
+                                   .arrival_ts_ns = unix_ns - (now_ns - lent.arrived_ns),
+                                   .session_id = session.id,
+                                   .member_id = session.member_id,
+                                   .first_command_no = draft.command_count,
+                                   .command_count = count});
+      draft.arrived_ns.push_back(lent.arrived_ns);
+      draft.command_count += count;
+    }
+
+    if (status == kConsumed)
+      lent.has_input = false;
+    else if (status == kWaitsForNextEntry)
+      ready_sessions_.push_back(&lent);
+    else if (status == kNeedsPython)
+      give_back(lent);
+    else if (is_over_rate)
+      throttle(lent, now_s + excess_s);
+    else
+      hold(lent);
+  }
+
+  void hold(LentSession& lent) {
+    lent.is_held = true;
+    held_sessions_.push_back(&lent);
+  }
+
+  void throttle(LentSession& lent, double until_s) {
+    market_.meters.note_throttled(lent.session->member_id);
+    release_due_ns_ = std::min(release_due_ns_, static_cast<uint64_t>(until_s * 1e9) + 1);
+    hold(lent);
   }
 
   // exchange/model/wire/codec.py defines the head of an entry.
@@ -381,12 +481,18 @@ class OrderEntryMachine {
   uint64_t epoch_;
   uint64_t last_ts_ns_;
   uint64_t drafted_submissions_ = 0;
-  Draft queued_;  // Python's submissions, which become the start of the next entry.
+  std::deque<Submission> submissions_;
+  bool was_last_entry_large_ = false;
   std::optional<Draft> in_flight_;
   std::unordered_map<uint32_t, LentSession> sessions_;  // By session id.
   std::unordered_multimap<View, LentSession*> sessions_by_prefix_;
   std::deque<LentSession*> ready_sessions_;
+  std::vector<LentSession*> held_sessions_;  // Their next request has to wait, and their sockets are not read.
+  uint64_t release_due_ns_ = kNever;
+  bool holds_orders_back_ = false;
   RingPage ring_;
+  size_t ring_entries_max_;
+  size_t ring_bytes_max_;
   bool had_last_page_rare_event_ = false;
   bool is_next_entry_awaited_ = false;  // Python has taken a returned session, which may have commands in that entry.
 };

@@ -1,9 +1,10 @@
 // The frequent OUCH 4.2 messages of one login: Enter, Cancel and Replace, and their reports. No I/O.
 //
-// exchange/node_api/ouch is the specification. It makes the templates, and gets the session back for anything else.
+// exchange/node_api/ouch is the specification. It gets the session back for anything else.
 #pragma once
 
-#include <unordered_map>
+#include <memory>
+#include <set>
 #include <unordered_set>
 #include <vector>
 
@@ -11,6 +12,7 @@
 #include "byte_strings.hpp"
 #include "codec/ouch.hpp"
 #include "engine_port.hpp"
+#include "orders/ouch_names.hpp"
 
 namespace lockstep::loop {
 
@@ -19,20 +21,20 @@ struct OuchTables {
   std::string cancel_codes;  // OUCH's code for each cancel reason.
   std::string reject_codes;  // OUCH's code for each reject reason, or 0 if the client gets no answer.
   std::string reported_kinds;  // Flags the events that can produce a packet.
-  std::string recalling_kinds;  // Flags the events that make templates stale or concern every login.
+  std::string recalling_kinds;  // Flags the events that make names stale or concern every login.
 };
 
 // The protocol state of one logged-in OUCH connection. It translates requests into command records, and events into
 // packets. Python may use it only while it is not lent to the loop.
 struct OuchSession {
-  // Records or packets that Python has prepared, so that the loop needs no names. The key is the message or order
-  // without the fields that vary.
-  using Templates = std::unordered_map<std::string, std::string>;
+  // The display flags and time in force of an order that may rest.
+  using Shape = std::pair<int, int>;
 
   // The outcome of reading one packet, or all of the input.
   enum class ReadStatus {
     kConsumed,
     kWaitsForNextEntry,  // This entry is full, or the request depends on an earlier one in it.
+    kHeldBack,  // The request is an order or a Replace, and only cancels may pass.
     kNeedsPython,
   };
 
@@ -40,8 +42,8 @@ struct OuchSession {
   uint32_t member_id = 0;
   std::string prefix;  // A client order id is this prefix followed by the OUCH token.
   bool is_strict = false;  // The setting `ouch.strict`.
-  Templates order_templates;
-  Templates report_templates;
+  std::shared_ptr<const OuchNames> names = std::make_shared<OuchNames>();
+  std::set<Shape> shapes;  // Those of the connection's orders, as `OuchRequestDecoder.shapes`.
   uint64_t cancel_count = 0;  // Numbers the request ids of cancels.
 
   // The padded tokens that were replaced, or offered as replacements, during a loan. They go to `ReplacedTokens` in
@@ -54,11 +56,11 @@ struct OuchSession {
   bool checks_replaces = false;
 
   std::string input;
-  std::string missing_template_key;  // Names the report template for lack of which the session went back to Python.
 
   // Moves requests from `input` to `records`, and adds them to `count` until that reaches `count_max`. The engine
   // must have applied all requests of earlier calls.
-  ReadStatus read(EnginePort& engine, size_t count_max, std::string& records, uint32_t& count) {
+  ReadStatus read(EnginePort& engine, size_t count_max, std::string& records, uint32_t& count,
+                  bool holds_orders_back = false) {
     entered_or_canceled_tokens_.clear();
     replace_tokens_.clear();
     View rest = input;
@@ -70,6 +72,8 @@ struct OuchSession {
         status = ReadStatus::kNeedsPython;
       else if (packet_size > rest.size())
         break;
+      else if (holds_orders_back && is_order_or_replace(rest.substr(0, packet_size)))
+        status = ReadStatus::kHeldBack;
       else if (count >= count_max)
         status = ReadStatus::kWaitsForNextEntry;
       else
@@ -86,11 +90,10 @@ struct OuchSession {
   // Appends the packets for the event at `event_at` to `out`, and adds them to `count`. `content` is the event without
   // its head. Returns false if Python has to report the event.
   bool report(const OuchTables& tables, View batch, size_t event_at, View content, std::string& out, uint32_t& count) {
-    auto template_of = [&](const std::string& key) -> const std::string& {
-      auto it = report_templates.find(key);
-      if (it != report_templates.end()) return it->second;
-      missing_template_key = key;
-      throw MissingTemplate();
+    auto template_of = [&](View key) {
+      In in(as_uint8(key), as_uint8(key) + key.size());
+      OrderState order;
+      return get(in, order) ? names->accepted_of(order, is_strict) : std::string();
     };
     auto emit = [&](View packet) {
       out += packet;
@@ -100,20 +103,13 @@ struct OuchSession {
     auto defer = [&](size_t) { is_deferred = true; };
     ouch::Reporter<decltype(template_of), decltype(emit), decltype(defer)> reporter{
         member_id, prefix, tables.cancel_codes, template_of, emit, defer};
-    try {
-      reporter.write(batch, event_at, content);
-      if (!is_deferred) return true;
-      if (report_deferred(tables, reporter, batch, event_at, content, out)) return true;
-      return is_of_other_member(batch[event_at + kEventKindAt], content);
-    } catch (const MissingTemplate&) {
-      return false;
-    }
+    reporter.write(batch, event_at, content);
+    if (!is_deferred) return true;
+    if (report_deferred(tables, reporter, batch, event_at, content, out)) return true;
+    return is_of_other_member(batch[event_at + kEventKindAt], content);
   }
 
  private:
-  // The exception that a lookup throws for a template that Python has not made yet.
-  struct MissingTemplate {};
-
   // A SoupBinTCP packet has a big-endian length, a packet type, and then the OUCH message.
   static constexpr size_t kLengthBytes = 2;
   static constexpr size_t kPacketBytesMax = 52;
@@ -141,6 +137,7 @@ struct OuchSession {
   static constexpr size_t kReplaceMinQtyAt = 43;
   static constexpr size_t kReplaceBytes = 47;
 
+  static constexpr int kDisplayFlags = OrderFlag::HIDDEN_ | OrderFlag::POST_ONLY_;
   static constexpr char kCancelIdPrefix[] = "ouch-";
   static constexpr size_t kDoubtfulTokensMax = 100'000;
 
@@ -183,6 +180,11 @@ struct OuchSession {
     records.append(reinterpret_cast<char*>(buffer), record.size());
   }
 
+  static bool is_order_or_replace(View packet) {
+    if (packet.size() <= ouch::kPacketHead || packet[kLengthBytes] != kUnsequencedData) return false;
+    return packet[ouch::kPacketHead] == kEnterOrder || packet[ouch::kPacketHead] == kReplaceOrder;
+  }
+
   ReadStatus translate(EnginePort& engine, View packet, std::string& records) {
     if (packet.substr(kLengthBytes) == kClientHeartbeat) return ReadStatus::kConsumed;
     // A Cancel is the shortest of the three requests.
@@ -214,17 +216,23 @@ struct OuchSession {
 
   ReadStatus translate_enter(View packet, View token, std::string& records) {
     entered_or_canceled_tokens_.push_back(token);
-    auto template_of = [&](const std::string& key) -> const std::string& {
-      auto it = order_templates.find(key);
-      if (it == order_templates.end()) throw MissingTemplate();
-      return it->second;
+    auto template_of = [&](View message) {
+      std::string record;
+      if (std::optional<NewOrder> order = names->order_of(message, member_id, is_strict)) {
+        note_shape(*order);
+        append_command(record, CommandKind::NEW_ORDER_, *order);
+      }
+      return record;
     };
-    try {
-      size_t consumed_size = ouch::read_order(packet, prefix, template_of, records);
-      return consumed_size ? ReadStatus::kConsumed : ReadStatus::kNeedsPython;
-    } catch (const MissingTemplate&) {
-      return ReadStatus::kNeedsPython;
-    }
+    size_t consumed_size = ouch::read_order(packet, prefix, template_of, records);
+    return consumed_size ? ReadStatus::kConsumed : ReadStatus::kNeedsPython;
+  }
+
+  // Once a strict session's orders differ in shape, Python looks up the order of each Replace.
+  void note_shape(const NewOrder& order) {
+    if (order.time_in_force == TimeInForce::IOC_) return;
+    shapes.insert({order.flags & kDisplayFlags, order.time_in_force});
+    checks_replaces |= is_strict && shapes.size() > 1;
   }
 
   ReadStatus translate_cancel(View token, View orig_cl_ord_id, std::string& records) {
@@ -268,19 +276,13 @@ struct OuchSession {
 
   // Whether a Replace changes nothing but the shares and the price.
   static bool keeps_terms(View message, const EnginePort::Named& order) {
-    int display_flags = 0;
-    switch (message[kReplaceDisplayAt]) {
-      case 'N': display_flags = OrderFlag::HIDDEN_; break;
-      case 'P': display_flags = OrderFlag::POST_ONLY_; break;
-      case 'Y':
-      case 'A': break;
-      default: return false;
-    }
+    std::optional<int> display_flags = OuchNames::display_flags_of(message[kReplaceDisplayAt]);
+    if (!display_flags) return false;
     bool lasts_for_the_day = ouch::big(message, kReplaceTimeInForceAt) >= ouch::kMarketHours;
     if (!lasts_for_the_day || ouch::big(message, kReplaceMinQtyAt) != 0) return false;
     if (order.cl_ord_id.empty()) return true;  // There is no order to compare with.
     return order.ord_type == OrdType::LIMIT_ && order.time_in_force == TimeInForce::DAY_ &&
-           (order.flags & (OrderFlag::HIDDEN_ | OrderFlag::POST_ONLY_)) == display_flags;
+           (order.flags & kDisplayFlags) == *display_flags;
   }
 
   // --- Reports ---

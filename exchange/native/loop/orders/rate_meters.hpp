@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <cstdint>
 #include <mutex>
+#include <set>
 #include <unordered_map>
+#include <utility>
 
 namespace lockstep::loop {
 
@@ -24,9 +26,21 @@ class RateMeters {
     return ahead_s;
   }
 
+  // Notes that the loop has held a member's commands back, so that Python can warn the operator.
+  void note_throttled(uint32_t member_id) {
+    std::lock_guard lock(mutex_);
+    throttled_member_ids_.insert(member_id);
+  }
+
+  std::set<uint32_t> take_throttled() {
+    std::lock_guard lock(mutex_);
+    return std::exchange(throttled_member_ids_, {});
+  }
+
  private:
   std::mutex mutex_;
   std::unordered_map<int64_t, double> paid_until_s_;
+  std::set<uint32_t> throttled_member_ids_;
 };
 
 }  // namespace lockstep::loop

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import starmap
+
 from msgspec.structs import asdict, replace
 
 from exchange.api.v1 import latency_service_pb2 as pb
@@ -30,15 +32,12 @@ class LatencyServicer:
         self._core = core
 
     async def GetLatency(self, request: pb.GetLatencyRequest, call: Call) -> pb.GetLatencyResponse:
-        """Every stage, with its buckets."""
+        """Every stage and cause of stalls, with its buckets."""
         measured = self._core.latencies
         response = pb.GetLatencyResponse(header=response_header(self._core))
         response.start_time.FromNanoseconds(measured.since_ns)
-        for name, stage in measured.stages.items():
-            response.stages.append(_summary(name, stage))
-            for bound_ns, count in zip((*BOUNDS_NS, stage.max_ns), stage.counts, strict=True):
-                if count:
-                    response.stages[-1].buckets.add(up_to_us=bound_ns / 1000, count=count)
+        response.stages.extend(starmap(_with_buckets, measured.stages.items()))
+        response.stalls.extend(starmap(_with_buckets, measured.stalls.items()))
         return response
 
     async def GetFairness(
@@ -74,6 +73,14 @@ class LatencyServicer:
         settings = replace(known or SpeedBumpSettings(), **given)
         await write_record(self._core, call, POLICIES, POLICY_KEY, settings)
         return pb.SetFairnessResponse(header=response_header(self._core), settings=asdict(settings))
+
+
+def _with_buckets(name: str, histogram: Histogram) -> pb.LatencyHistogram:
+    row = _summary(name, histogram)
+    for bound_ns, count in zip((*BOUNDS_NS, histogram.max_ns), histogram.counts, strict=True):
+        if count:
+            row.buckets.add(up_to_us=bound_ns / 1000, count=count)
+    return row
 
 
 def _summary(name: str, histogram: Histogram) -> pb.LatencyHistogram:

@@ -34,6 +34,7 @@ CATCH_UP_S = 1.0
 
 ACCESS_PERIOD_S = 0.1
 ACCESS_PAGE = 1000
+ACCESS_PAGE_NATIVE = 8192
 ANNOUNCE_S = 5.0
 """How long a stop waits for a reader of the access log, whose standby may be taking over."""
 
@@ -159,18 +160,22 @@ class EventServicer:
             if log.count > after:
                 async with self._core.feeds.read_scheduler.slice():
                     if request.packed:
-                        page.packed.CopyFrom(log.read_packed(after, ACCESS_PAGE))
+                        packed = log.read_packed(
+                            after, ACCESS_PAGE, native_limit=ACCESS_PAGE_NATIVE
+                        )
+                        page.packed.CopyFrom(packed)
                         numbers = numbers_in(page.packed)
                         count, after = len(numbers), numbers[-1]
                     else:
                         log.read_into(page, after, ACCESS_PAGE)
                         count, after = len(page.events), page.events[-1].number
+            is_current = after >= log.count
             if count or time.monotonic() >= due:
                 page.last_number = log.count
                 yield page
                 log.delivered = max(log.delivered, after)
                 due = time.monotonic() + heartbeat_period_s(self._heartbeat_s)
-            if count < ACCESS_PAGE:
+            if is_current:
                 await asyncio.sleep(ACCESS_PERIOD_S)
                 self._is_stop_read |= run.stopping  # a reader that stops too has left by now
         raise call.end_of_stream()

@@ -3,18 +3,16 @@
 from __future__ import annotations
 
 from exchange.model.batches.batch import EventBatch
-from exchange.model.wire.codec import decode_command, decode_command_record
 from exchange.native.loop import LOOP
+from exchange.node_api.ouch.loop_names import LoopNames
 from exchange.node_api.ouch.reports import OuchReportEncoder
 from exchange.node_api.ouch.requests import OuchRequestDecoder
 from exchange.protocols.ouch import OuchPort
 from tests.exchange.native.loop.primary import MEMBERS
 from tests.exchange.native.loop.sockets import MIB, Peer
-from tests.ouch_rig import decode, enter
+from tests.ouch_rig import decode
 
 PREFIX = "ouch:user:"
-KNOWN_ORDERS = [enter("any", side, display=display) for side in "BS" for display in "YNP"]
-"""A login has the templates of these."""
 
 
 class Login(Peer):
@@ -27,13 +25,10 @@ class Login(Peer):
         self.session, port = LOOP.OuchSession(), OuchPort(self.member_id, PREFIX)
         self.session.open(self.id, self.member_id, PREFIX, strict)
         self.requests = OuchRequestDecoder(port, self.id, primary.directory, {}, native=True)
-        self.reports = OuchReportEncoder(port, primary.directory, native=True)
         self._twin = OuchReportEncoder(port, primary.directory, native=False)
-        self.requests.template.share(self.session, 0)
-        self.reports.template.share(self.session, 1)
-        for packet in KNOWN_ORDERS:
-            command = decode_command(decode_command_record(self.requests.orders(packet, 1)[1]))
-            self.reports.packets(primary.copy.fork().apply(command).batch)
+        self.requests.is_strict = self._twin.is_strict = strict
+        self.names = LoopNames(primary.directory)
+        self.session.use_names(self.names.native)
 
     def try_lend(self, unread=b"", *, checks_replaces=False):
         self.session.prepare(unread, 0, checks_replaces)

@@ -92,6 +92,7 @@ class Primary:
         self.position = index, _ = engine.applied_index, engine.next_event_seq - 1
         self.context, self.loop, self.follower = LOOP.MarketContext(), new_loop(0), Peer(stack)
         self.context.open(engine, LIMITS._replace(**limits))
+        self.loop.record_stalls(self.context)
         self.loop.lead(self.context, engine.epoch + 1, engine.now_ns)
         envelope = m.encode_head(*AUTHORITY)
         grant = NativeGrant(True, envelope, [], [SYNC_ID], index, GENESIS_DIGEST, index)

@@ -70,8 +70,8 @@ def test_a_damaged_frame_ends_the_grant_and_python_gets_it_with_all_later_ones(f
 
 
 @pytest.mark.parametrize("excess", [0, 1])
-def test_a_frame_of_more_than_128_kib_is_left_to_python(follower, excess):
-    head = pack_frame(DATA, bytes(128 * KIB - FRAME_OVERHEAD + excess))[:FRAME_OVERHEAD]
+def test_a_frame_of_more_than_16_mib_is_left_to_python(follower, excess):
+    head = pack_frame(DATA, bytes(16 * 1024 * KIB - FRAME_OVERHEAD + excess))[:FRAME_OVERHEAD]
 
     assert follower.deliver(head) == ([], "large batches" * excess)
 
@@ -83,6 +83,17 @@ def test_the_grant_ends_when_python_leaves_more_than_128_kib_unread(follower, ex
 
     expected = ([], "the replica lags") if excess else ([b"one"], "")
     assert follower.deliver(follower.next_append(b"one")) == expected
+
+
+def test_pythons_reader_is_idle_once_it_comes_back_for_more(stack):
+    peer = Peer(stack)
+    assert peer.wire.is_reader_idle()
+    for part in (PING_FRAME[:5], PING_FRAME[5:]):
+        peer.send(part)
+        assert peer.wire.receive_frames(0) == part
+        assert not peer.wire.is_reader_idle()
+        assert peer.wire.receive_frames(0) == b""
+        assert peer.wire.is_reader_idle() == (part == PING_FRAME[5:])
 
 
 def test_the_grant_ends_with_its_link(follower):

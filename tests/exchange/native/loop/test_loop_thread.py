@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import signal
 import threading
+import time
+from contextlib import nullcontext
 
 import pytest
 
 from exchange.model.command import CancelOrder
 from exchange.model.wire.codec import encode_command
+from exchange.node.market import native_path
+from exchange.sequencer.latency import STALL_CAUSES, STALL_NS
 from replication.protocol import messages as m
 from tests.exchange.native.loop.follower import Follower
 from tests.exchange.native.loop.gateways import linked, order, records
@@ -61,10 +65,11 @@ def test_an_idle_primary_sleeps_although_pythons_session_has_input(stack):
 
 
 @pytest.mark.parametrize("obstacle", ["an entry in flight", "a full ring"])
-def test_a_primary_sleeps_while_waiting_commands_cannot_enter_the_log(stack, obstacle):
+def test_a_primary_sleeps_while_waiting_commands_cannot_enter_the_log(stack, monkeypatch, obstacle):
+    monkeypatch.setattr(native_path, "RING_ENTRIES", 256)
     primary, link = linked(stack, entry_commands=2)
     alice, bob = Login(primary).lend(), Login(primary, "bob")
-    for _ in range(1022 if obstacle == "a full ring" else 0):
+    for _ in range(254 if obstacle == "a full ring" else 0):
         primary.step()
     link.send(records(order("a")) + records(order("b")))
     primary.step()
@@ -75,6 +80,71 @@ def test_a_primary_sleeps_while_waiting_commands_cannot_enter_the_log(stack, obs
         until(link.frames)
 
     until(primary.thread.is_asleep)
+
+
+def test_a_primary_sleeps_while_it_holds_a_session_back(stack):
+    primary = Primary(stack)
+    alice = Login(primary).lend()
+    primary.loop.hold_orders_back(True)
+    alice.send(enter("a"))
+    primary.step()
+    alice.send(enter("b"))
+    answer_last_entry(primary)
+
+    until(primary.thread.is_asleep)
+
+
+def test_python_gets_the_gateways_commands_while_orders_are_held_back(stack):
+    primary, link = linked(stack)
+    primary.loop.hold_orders_back(True)
+    link.send(records(order("a")))
+
+    assert primary.step() == []
+    assert len(link.gateways.take_passed(link.id)) == 1
+
+
+def stalls(primary):
+    """The longest stall by cause."""
+    return {STALL_CAUSES[cause]: max_ns for cause, *_, max_ns in primary.context.take_stalls()}
+
+
+@pytest.mark.parametrize("cause", ["follower", "query", "ring"])
+def test_a_wait_is_recorded_under_its_cause(stack, monkeypatch, cause):
+    monkeypatch.setattr(native_path, "RING_ENTRIES", 1 if cause == "ring" else 256)
+    primary = Primary(stack)
+    with primary.context if cause == "query" else nullcontext():
+        if cause != "follower":
+            primary.commit()
+            until(lambda: primary.progress().committed == primary.in_flight.log_index)
+        until(primary.thread.is_asleep)
+        time.sleep(0.02)
+    primary.loop.end("the wait is over")
+    primary.thread.result()
+
+    assert stalls(primary)[cause] > 10 * STALL_NS
+
+
+def test_a_wait_that_other_input_interrupts_is_not_split(stack):
+    primary = Primary(stack)
+    for _ in range(200):
+        primary.loop.look_again()
+        until(primary.thread.is_asleep)
+        time.sleep(0.0002)
+    primary.step()
+
+    assert stalls(primary)["follower"] > 10 * STALL_NS
+
+
+def test_an_idle_loop_has_no_stall_but_for_a_core(stack):
+    primary = Primary(stack)
+    answer_last_entry(primary)
+    until(primary.thread.is_asleep)
+    stalls(primary)
+    time.sleep(0.02)
+    primary.loop.submit(RECORD, 1)
+    primary.proposed()
+
+    assert not {"follower", "ring", "checkpoint"} & set(stalls(primary))
 
 
 def hear_heartbeat_answer(primary, echo_ns):

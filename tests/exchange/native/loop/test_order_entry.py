@@ -17,11 +17,12 @@ from exchange.sequencer.latency import BOUNDS_NS, STAGES
 from tests.exchange.native.loop.login import Login
 from tests.exchange.native.loop.primary import Primary, new_market
 from tests.exchange.native.loop.sockets import KIB, needs_loop
-from tests.ouch_rig import enter
+from tests.ouch_rig import cancel, enter, frame, replace
 from tests.waiting import until
 
 pytestmark = needs_loop
 COMMAND = CancelOrder(1, 0, "request", "unknown")
+HEARTBEAT = frame(b"", b"R")
 HOUR_S = 3600
 HOUR_NS = HOUR_S * NS_PER_S
 COMMAND_BYTES_MAX = 96
@@ -44,25 +45,47 @@ def test_submissions_share_an_entry_in_the_format_of_the_codec(stack):
     ]
 
 
-@pytest.mark.parametrize("excess", [0, 1])
-@pytest.mark.parametrize(
-    ("limits", "size", "count"),
-    [
-        ({"entry_commands": 10}, 0, 5),
-        ({"entry_bytes": 1000}, 500, 0),
-        ({"entry_bytes": 1000 * KIB}, 127 * KIB // 2, 0),  # an entry must fit one flush
-    ],
-)
-def test_pythons_queue_may_take_half_an_entry(stack, limits, size, count, excess):
-    primary = Primary(stack, **limits)
-    first = (100, 0) if size else (0, 2)
-    primary.loop.submit(bytes(first[0]), first[1])
-    if size:
-        primary.loop.submit(bytes(size - first[0] + excess), 0)
-    else:
-        primary.loop.submit(b"", count - first[1] + excess)
+@pytest.mark.parametrize("limit", ["entry_commands", "entry_bytes"])
+def test_pythons_backlog_leaves_the_sessions_half_of_each_entry(stack, limit):
+    record = encode_command(COMMAND)
+    primary = Primary(stack, **{limit: 12 if limit == "entry_commands" else 12 * len(record)})
+    alice = Login(primary)
+    for _ in range(5):
+        primary.loop.submit(record * 2, 2)
+    assert alice.try_lend(enter("a"))
 
-    assert primary.progress().ended == "large batches" * excess
+    assert primary.advance() == [record] * 6 + alice.records(enter("a"))
+    assert primary.advance() == [record] * 4
+    assert primary.progress().ended == ""
+
+
+def test_large_submissions_and_sessions_take_turns(stack):
+    primary, record = Primary(stack, entry_commands=4, session_commands=1), encode_command(COMMAND)
+    alice = Login(primary)
+    for count in (1, 4, 3, 3):
+        primary.loop.submit(record * count, count)
+    assert alice.try_lend(enter("a") + enter("b"))
+    a, b = alice.records(enter("a"), enter("b"))
+
+    entries = [primary.advance() for _ in range(5)]
+    assert entries == [[record, a], [record] * 4, [b], [record] * 3, [record] * 3]
+
+
+def test_a_batch_of_4096_commands_is_one_entry(stack):
+    primary = Primary(stack, entry_commands=4096)
+
+    assert primary.step(*[COMMAND] * 4096) == [encode_command(COMMAND)] * 4096
+    assert primary.step() == []
+
+
+def test_python_continues_with_a_submission_that_no_lap_of_the_log_could_hold(stack):
+    primary = Primary(stack, entry_bytes=4096 * KIB)
+    primary.loop.submit(bytes(4096 * KIB), 1)
+    primary.commit()
+
+    assert primary.thread.result() == []
+    assert primary.progress().ended == "large batches"
+    assert primary.loop.remainder() == (1, primary.copy.now_ns, None, b"")
 
 
 def test_sessions_take_turns_of_a_limited_length(stack):
@@ -121,7 +144,7 @@ def test_a_session_is_not_read_while_its_input_waits(stack):
     assert primary.step() == []
 
 
-def test_a_member_over_its_rate_goes_to_python_and_another_does_not(stack):
+def test_a_member_over_its_rate_waits_in_the_loop_and_another_does_not(stack):
     primary = Primary(stack, command_s=HOUR_S, burst_s=2.5 * HOUR_S)
     alice, bob = Login(primary).lend(), Login(primary, "bob").lend()
     for name, count in (("a", 2), ("b", 1)):
@@ -131,8 +154,46 @@ def test_a_member_over_its_rate_goes_to_python_and_another_does_not(stack):
     bob.send(enter("first"))
 
     assert primary.step() == bob.records(enter("first"))
-    assert primary.page().returned == [(3, alice.id, 0)]
+    assert primary.page().returned == []
+    assert primary.context.take_throttled() == [alice.member_id]
     assert round(primary.context.charge(alice.member_id, time.monotonic(), 0) / HOUR_S) == 3
+
+
+def test_a_member_over_its_rate_can_cancel_as_much_again(stack):
+    primary = Primary(stack, command_s=HOUR_S, burst_s=1.25 * HOUR_S)
+    alice = Login(primary).lend()
+    for packets in (orders("o", 2), [cancel("o0")]):
+        alice.send(b"".join(packets))
+        assert primary.step() == alice.records(*packets)
+    alice.send(cancel("o1"))
+
+    assert primary.step() == []
+
+
+def test_a_throttled_session_goes_on_by_itself(stack):
+    primary = Primary(stack, command_s=0.01, burst_s=0.001, session_commands=1)
+    alice = Login(primary).lend()
+    for packet in orders("o", 4):
+        alice.send(packet)
+
+        assert primary.advance() == alice.records(packet)
+
+
+def test_while_orders_are_held_back_cancels_and_pythons_commands_pass(stack):
+    primary = Primary(stack)
+    alice, bob = Login(primary).lend(), Login(primary, "bob").lend()
+    primary.loop.hold_orders_back(True)
+    held = [enter("a"), cancel("a")]
+    alice.send(HEARTBEAT + cancel("x") + held[0])
+    bob.send(replace("y", "z", 1, 1_0000))
+    assert primary.step(COMMAND) == [encode_command(COMMAND), *alice.records(cancel("x"))]
+    alice.send(held[1])
+    assert primary.step() == []
+    primary.loop.recall(bob.id)
+    primary.loop.hold_orders_back(False)
+
+    assert primary.advance() + primary.advance() == alice.records(*held)
+    assert [session_id for _, session_id, _ in primary.page().returned] == [bob.id]
 
 
 def test_the_rate_meters_equal_pythons(stack):

@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+from itertools import cycle, product
+
 import pytest
-from msgspec import structs
+from msgspec import json, structs
 
 from exchange.model import command as c
-from exchange.model.enums import OrderFlag
+from exchange.model.batches.batch import EventBatch
+from exchange.model.enums import OrderFlag, TimeInForce
 from exchange.model.orders.terms import OrderTerms
+from exchange.model.store.namespaces import SELF, SYMBOLS
+from exchange.model.store.record_store import ANY_VERSION, PutRecord
+from exchange.model.store.shards import SELF_KEY, Placement
 from exchange.model.wire.codec import decode_command, decode_command_record
 from exchange.native.loop import LOOP
 from exchange.protocols.ouch import CAPACITIES, MARKET_HOURS, MARKET_PRICE
@@ -31,6 +37,10 @@ def rest(market, token, flags=0, **terms):
 def primary(stack):
     """Alice has orders of several kinds, each with its token. Bob offers 4 shares at 101."""
     market = new_market()
+    market.add_instrument("EIGHTCHR")
+    market.add_instrument("FINE", "0.00001")
+    for name, independent in (("sub", 0), ("four", 0), ("own", 1)):
+        market.apply(c.CreateAccount(market.member_id("alice"), name, name, "op", independent))
     market.submit("bob", "ABC", "sell", 4, 101)
     for token in ("open", "done", "former"):
         rest(market, token)
@@ -75,6 +85,75 @@ def test_requests_become_pythons_records_and_events_its_packets(primary, alice):
     assert (page.returned, page.packets_sent) == ([], [(alice.id, len(received))])
 
 
+def with_capacity(packet, capacity):
+    return packet[:44] + capacity.encode() + packet[45:]
+
+
+@pytest.mark.parametrize("strict", [True, False])
+def test_every_plain_order_is_native_from_the_first_and_as_in_python(stack, strict):
+    market = new_market()
+    market.add_instrument("EIGHTCHR", phase="pre_open")
+    for name in ("sub", "four"):
+        market.apply(c.CreateAccount(market.member_id("alice"), name, name, "op"))
+    primary = Primary(stack, market)
+    alice = Login(primary, strict=strict).lend()
+    times = [
+        *product((0, MARKET_HOURS, 99_999), "N "),
+        *product([0] if strict else [0, 99_999], "OC"),
+    ]
+    names = cycle(product(("ABC", " ABC\0", "EIGHTCHR"), ("", "sub", "four", "\0sub", "\0 ")))
+    received = []
+    for side, display in product("BSTE", "YANP"):
+        packets = []
+        for capacity, (tif, cross) in product("APRO", times):
+            stock, firm = next(names)
+            terms = {"stock": stock, "firm": firm, "display": display, "tif": tif, "cross": cross}
+            price = PRICE - 100 if side == "B" else PRICE + 100
+            order = enter(f"{side}{display}{len(packets)}", side, 10, price, **terms)
+            packets.append(with_capacity(order, capacity))
+        alice.send(b"".join(packets))
+        assert primary.step() == alice.records(*packets)
+        received += alice.received()
+    primary.step()
+    page = primary.page()
+    received += alice.received()
+
+    assert page.returned == []
+    assert received == alice.expected(page)
+    accepted = [packet for packet in received if packet[3:4] == b"A"]
+    for offset, codes in ((26, b"BSTE"), (51, b"YNP"), (60, b"APRO"), (66, b"NOC")):
+        assert {packet[offset] for packet in accepted} == set(codes)
+    primary.loop.recall(alice.id)
+    assert set(alice.session.shapes()) == alice.requests.shapes
+
+
+def test_a_strict_session_checks_replaces_from_its_second_shape_on(primary):
+    alice = Login(primary, strict=True)
+    alice.session.add_shape(0, TimeInForce.DAY)
+    alice.lend().send(enter("a", tif=0, display="N") + replace("done", "used", 5, PRICE))
+    assert len(primary.step()) == 2
+    alice.send(enter("b", display="N") + replace("done", "unused", 5, PRICE))
+
+    assert primary.step() == alice.records(enter("b", display="N"))
+
+
+def test_a_symbol_is_left_to_python_once_another_shard_owns_it(primary, alice):
+    def put(namespace, key, value):
+        primary.step(PutRecord(ANY_VERSION, namespace, key, json.encode(value), key, "op"))
+        primary.step()
+        for batch in map(EventBatch, primary.page().batches):
+            primary.directory.on_batch(batch)
+            alice.names.on_batch(batch)
+
+    put(SELF, SELF_KEY, "s1")
+    put(SYMBOLS, "EIGHTCHR", Placement("s2"))
+    moved = enter("b", stock="EIGHTCHR")
+    alice.send(enter("a") + moved)
+
+    assert primary.step() == alice.records(enter("a"))
+    assert alice.session.take_back()[0] == moved
+
+
 def test_a_packet_is_read_with_its_last_byte(primary, alice):
     packet = enter("a")
     for part in (packet[:1], packet[1:2], packet[2:-1]):
@@ -100,7 +179,14 @@ FOR_PYTHON = {
     "a reduction": cancel("open", 5),
     "a modify": modify("open", "B", 5),
     "a market order": enter("new", price=MARKET_PRICE),
-    "an order without a template": enter("new", stock="XYZ"),
+    "an unknown symbol": enter("new", stock="XYZ"),
+    "a blank symbol": enter("new", stock=""),
+    "an unknown account": enter("new", firm="none"),
+    "an unknown side": enter("new", "?"),
+    "an unknown display": enter("new", display="?"),
+    "an unknown cross": enter("new", cross="?"),
+    "a tick that OUCH cannot hold": enter("new", stock="FINE"),
+    "an independent account": enter("new", firm="own"),
     "a cancel of a replaced token": cancel("former"),
     "a replace without a new token": replace("open", "", 5, PRICE),
     "a replace without shares": replace("open", "new", 0, PRICE),
@@ -115,7 +201,7 @@ def test_the_session_returns_to_python_with_an_unusual_packet_unread(primary, al
 
     assert primary.step() == alice.records(enter("first"))
     assert primary.page().returned == [(1, alice.id, 1)]
-    assert alice.session.take_back() == (FOR_PYTHON[name], 0, [], b"")
+    assert alice.session.take_back() == (FOR_PYTHON[name], 0, [])
 
 
 @pytest.mark.parametrize(
@@ -201,7 +287,7 @@ def test_python_gets_the_cancel_count_and_the_tokens_that_may_name_no_order(prim
     primary.step()
     assert primary.page().returned == []
     primary.loop.recall(alice.id)
-    _, cancels, doubtful, _ = alice.session.take_back()
+    _, cancels, doubtful = alice.session.take_back()
 
     assert (cancels, sorted(doubtful)) == (1, padded("open", "new", "unknown", "refused"))
     assert alice.session.take_back()[2] == []
@@ -216,16 +302,13 @@ def test_a_later_loan_goes_on_with_pythons_count_of_cancels(primary):
     assert primary.step() == alice.records(cancel("open"))
 
 
-def test_python_makes_a_missing_report_template_and_reports_the_whole_entry(primary):
-    alice = Login(primary)
-    keys = set(alice.reports.template)
-    alice.reports.template.cache_clear()
-    alice.lend().send(cancel("open") + enter("a") + cancel("gtc"))
-    primary.step()
+def test_python_reports_the_whole_entry_that_accepts_an_independent_accounts_order(primary, alice):
+    [record] = alice.records(enter("a", firm="own"))
+    alice.send(cancel("open") + cancel("gtc"))
+    primary.step(decode_command(decode_command_record(record)))
     primary.step()
 
-    assert (alice.received(), primary.page().returned) == ([], [(1, alice.id, 3)])
-    assert alice.session.take_back()[3] in keys
+    assert (alice.received(), primary.page().returned) == ([], [(1, alice.id, 2)])
 
 
 def renamed(order, cl_ord_id, **changes):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import accumulate
+from itertools import accumulate, chain
 
 import pytest
 from msgspec import msgpack, structs
@@ -199,47 +199,32 @@ def test_only_a_primary_proposes_and_only_before_its_lease_ends():
     assert primary.end_reason() == "no lease"
 
 
+@pytest.mark.parametrize(
+    ("sizes", "bytes_max", "counts"),
+    [
+        ([1] * 2049, MIB, [1024, 1024, 1]),
+        ([MIB - 1, 1, 1], 2 * MIB, [2, 1]),
+        ([60, 40, 1, 200, 1], 100, [2, 1, 1, 1]),
+    ],
+)
+def test_a_follower_flushes_a_large_append_in_parts(sizes, bytes_max, counts):
+    follower, entries = machine(leads=False), list(map(bytes, sizes))
+    assert follower.on_frame(0, encoded(append(entries)))
+    flushes = list(iter(lambda: follower.begin_flush(bytes_max), []))
+
+    assert list(map(len, flushes)) == counts
+    assert list(chain(*flushes)) == list(enumerate(entries, LAST + 1))
+
+
 @pytest.mark.parametrize("excess", [0, 1])
-def test_a_follower_takes_128_kib_for_one_flush(excess):
-    follower, first = machine(leads=False), append([bytes(100 * KIB)])
+def test_a_follower_holds_at_most_16_mib_that_it_has_not_written(excess):
+    follower, written = machine(leads=False), append([bytes(MIB)])
+    first = append([bytes(16 * MIB - 2 * KIB)], written)
     overhead = len(msgpack.encode(append([bytes(KIB)], first))) - KIB
+    assert follower.on_frame(0, encoded(written))
+    follower.begin_flush(MIB)
     assert follower.on_frame(0, encoded(first))
 
-    second = append([bytes(28 * KIB - overhead + excess)], first)
+    second = append([bytes(2 * KIB - overhead + excess)], first)
     assert follower.on_frame(0, encoded(second)) == (not excess)
     assert follower.end_reason() == "large batches" * excess
-
-
-@pytest.mark.parametrize("excess", [0, 1])
-def test_a_follower_takes_1024_entries_for_one_flush(excess):
-    follower, first = machine(leads=False), append([b"e"] * 1000)
-    assert follower.on_frame(0, encoded(first))
-
-    assert follower.on_frame(0, encoded(append([b"e"] * (24 + excess), first))) == (not excess)
-    assert follower.end_reason() == "large batches" * excess
-
-
-@pytest.mark.parametrize("is_adopted", [False, True])
-def test_a_primary_stops_when_16_mib_wait_for_the_replica(is_adopted):
-    primary = machine(leads=True, sync_ids=[])
-    primary.propose(bytes(16 * MIB - 1))
-    primary.flushed(LAST + 1, GENESIS_DIGEST)
-    assert primary.may_propose(0)
-    if is_adopted:
-        progress(primary)
-    primary.propose(b"e")
-    primary.flushed(LAST + 2, GENESIS_DIGEST)
-
-    assert primary.may_propose(0) == is_adopted
-    assert primary.end_reason() == ("" if is_adopted else "the replica lags")
-
-
-def test_a_follower_stops_when_65536_entries_wait_for_the_replica():
-    follower, message = machine(leads=False), None
-    for count in [1024] * 63 + [1023, 1]:
-        message = append([b"entry"] * count, message)
-        assert follower.on_frame(0, encoded(message))
-        follower.begin_write()
-
-    assert not follower.on_frame(0, encoded(append([b"entry"], message)))
-    assert follower.end_reason() == "the replica lags"

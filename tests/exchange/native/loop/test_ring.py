@@ -9,12 +9,15 @@ import pytest
 from exchange.model import command as c
 from exchange.model.store.record_store import VALUE_BYTES_MAX
 from exchange.native.loop import LOOP
+from exchange.node.market import native_path
 from exchange.node.market.native_path import MarketSettings
+from exchange.node_api.ouch import connection
 from tests.exchange.native.loop.batches import event_frame
 from tests.exchange.native.loop.login import PREFIX, Login
-from tests.exchange.native.loop.primary import Primary, new_market
+from tests.exchange.native.loop.primary import LIMITS, Primary, new_market
 from tests.exchange.native.loop.sockets import KIB, MIB, Peer, needs_loop
 from tests.ouch_rig import cancel, enter
+from tests.waiting import until
 
 pytestmark = needs_loop
 
@@ -109,8 +112,18 @@ def test_python_is_called_for_the_entry_that_a_returned_session_waits_for(primar
     assert not flow.next()
 
 
-def test_no_session_is_read_while_the_ring_has_1024_entries(primary, alice):
-    for _ in range(1022):
+def test_the_ring_holds_2_s_at_the_top_rate():
+    orders, event_bytes, entries = 250_000, 380, 10_000
+
+    assert 2 * orders * event_bytes <= LIMITS.ring_bytes
+    assert 2 * entries <= LIMITS.ring_entries
+
+
+def test_no_session_is_read_while_the_ring_has_all_its_entries(stack, monkeypatch):
+    monkeypatch.setattr(native_path, "RING_ENTRIES", 256)
+    primary = Primary(stack)
+    alice = Login(primary).lend()
+    for _ in range(254):
         primary.step()
     alice.send(enter("a"))
     assert primary.step() == alice.records(enter("a"))
@@ -119,12 +132,33 @@ def test_no_session_is_read_while_the_ring_has_1024_entries(primary, alice):
     assert bob.try_lend(enter("c"))
     assert primary.step() == []
 
-    assert len(primary.page().entries) == 1024
+    assert len(primary.page().entries) == 256
     assert primary.step() == bob.records(enter("c")) + alice.records(enter("b"))
 
 
+def test_after_a_long_page_each_is_shorter_until_python_keeps_up(stack, monkeypatch):
+    monkeypatch.setattr(native_path, "RING_ENTRIES", 128)
+    primary = Primary(stack, session_commands=1)
+    assert Login(primary).try_lend(b"".join(enter(str(number)) for number in range(400)))
+
+    def fill_page():
+        while primary.step():
+            pass
+        return len(primary.page().entries)
+
+    assert [fill_page() for _ in range(3)] == [128, 96, 72]
+    for _ in range(3):
+        primary.step()
+    primary.page()
+    assert sum(bool(primary.step()) for _ in range(80)) == 80
+
+
 @pytest.mark.parametrize("missing", [0, 1])
-def test_no_session_is_read_while_the_ring_has_4_mib(primary, alice, missing):
+def test_no_session_is_read_while_the_ring_has_all_its_bytes(stack, monkeypatch, missing):
+    monkeypatch.setattr(native_path, "RING_BYTES", 4 * MIB)
+    primary = Primary(stack)
+    alice = Login(primary).lend()
+
     def put(size):
         name = f"{next(numbers):04}"
         return primary.step(c.PutRecord(0, "test", name, bytes(size), name, "test"))
@@ -211,7 +245,24 @@ def test_a_session_whose_client_has_gone_returns_to_python(primary, alice):
     assert primary.page().returned == [(1, alice.id, 0)]
 
 
-def test_a_slow_reader_returns_to_python_after_the_entry_that_it_was_sent(primary, alice):
+def test_the_loop_sends_the_rest_when_a_full_socket_has_room_again(primary, alice):
+    alice.wire.send(bytes(512 * KIB))
+    alice.send(enter("a"))
+    primary.step()
+    primary.step()
+    page = primary.page()
+    expected = bytes(512 * KIB) + b"".join(alice.expected(page))
+
+    assert page.returned == []
+    with alice.socket.makefile("rb") as stream:
+        assert stream.read(len(expected)) == expected
+    until(primary.thread.is_asleep)
+
+
+def test_a_slow_reader_returns_to_python_after_the_entry_that_it_was_sent(stack, monkeypatch):
+    monkeypatch.setattr(connection, "UNSENT_BYTES_MAX", 100 * KIB)
+    primary = Primary(stack)
+    alice = Login(primary).lend()
     alice.wire.send(bytes(512 * KIB))
     alice.send(enter("a"))
     primary.step()

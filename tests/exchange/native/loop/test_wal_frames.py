@@ -101,6 +101,33 @@ def test_a_lap_has_a_limited_number_of_entries_and_gets_its_note_before_the_next
     assert os.pread(follower.wal.fd, NOTE_BYTES, first[2]) == note(2, 2, follower.wal.salt)
 
 
+@pytest.mark.parametrize("lap", [2, 3])
+def test_a_lap_goes_on_in_its_next_stripe_until_the_next_lap_is_free(stack, lap):
+    follower = Follower(stack, lap=lap, frames=1, end=HALF_BYTES - 30)
+    follower.loop.extend_wal(2)
+    follower.run().replicate(ENTRY)
+    follower.loop.free_lap(lap + 1)
+    follower.replicate(ENTRY)
+    first, second = written(follower)
+
+    fd, salt, half_at = follower.wal.fd, follower.wal.salt, lap % 2 * HALF_BYTES
+    expected = frame(lap, 2, salt, 0, [(1, first[3][0])]) + note(lap, 2, salt)
+    parts = os.pread(fd, 30, half_at + HALF_BYTES - 30), os.pread(fd, 999, half_at + 2 * HALF_BYTES)
+    assert (first[:2], second[:2], b"".join(parts)) == ((lap, 2), (lap + 1, 1), expected)
+
+
+def test_each_stripe_raises_the_number_of_entries_that_a_lap_may_have(stack):
+    follower = Follower(stack, frames=1, end=1000, entries=2 * LAP_ENTRIES - 1)
+    follower.loop.extend_wal(2)
+    follower.run().replicate(ENTRY)
+    follower.progress()
+    follower.peer.send(follower.next_append(ENTRY))
+    until(lambda: follower.progress().entries)
+    follower.loop.end("recalled")
+
+    assert follower.thread.result() == [(2, ENTRY)]
+
+
 @pytest.mark.parametrize("is_freed", [False, True])
 def test_an_entry_waits_for_a_free_lap_and_is_pythons_if_the_grant_ends(stack, is_freed):
     follower = Follower(stack, frames=1, end=1000, entries=LAP_ENTRIES)

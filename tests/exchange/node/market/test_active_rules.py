@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from unittest import mock
+
 import pytest
 
 from exchange.client import AsyncClient, ClientError, Terms
@@ -11,6 +13,7 @@ from exchange.model.versions.rules_version import ActivateRules
 from exchange.model.wire.codec import encode_command
 from exchange.node.market import active_rules
 from exchange.node.market.active_rules import ActiveRules
+from storage.journal import LmdbJournal
 from tests.node_rig import STOCK, running, send
 from tests.recorder import buy, with_terms
 
@@ -30,6 +33,21 @@ async def test_new_commands_and_order_fields_wait_for_the_upgrade(tmp_path, monk
         await ops.upgrade_rules()
         assert (await ops.set_id_window(recent=5)).window.recent == 5
         assert (await member.submit_order("ABC", "buy", 0, terms=Terms(cash_qty="100"))).reports
+
+
+async def test_the_wal_may_grow_only_once_the_node_cannot_go_back(tmp_path, monkeypatch):
+    monkeypatch.setattr(ActiveRules, "for_new_market", lambda _: 12)
+    allow = mock.Mock()
+    monkeypatch.setattr(LmdbJournal, "allow_wal_growth", allow)
+    config = NodeConfig(data_dir=str(tmp_path), listen="127.0.0.1:0")
+    async with running(config) as node, AsyncClient(node.endpoint, operator="ops") as ops:
+        await send(node, *STOCK)
+        allow.assert_not_called()
+        await ops.upgrade_rules()
+        allow.assert_called_with(config.limits.disk_reserve_bytes)
+    allow.reset_mock()
+    async with running(config):
+        allow.assert_called()
 
 
 def test_version_10_refuses_newer_terms_without_splitting_plain_orders(monkeypatch):

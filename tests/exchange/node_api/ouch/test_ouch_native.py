@@ -12,9 +12,12 @@ import pytest
 
 from exchange.api.v1.admin_service_pb2 import KillTarget
 from exchange.config.node_config import EncryptionConfig, LimitsConfig
-from exchange.model.command import CommandKind
-from exchange.model.wire.codec import command_records
+from exchange.errors import Overloaded
+from exchange.feeds.index import event_index
+from exchange.model.command import CommandKind, NewOrder
+from exchange.model.wire.codec import command_records, encode_command
 from exchange.native.loop import why_unavailable
+from exchange.node.market import native_path
 from exchange.node.market.alarms import DISK
 from exchange.node_api.ouch import connection, loan
 from exchange.protocols.soupbintcp import SILENCE_S
@@ -27,6 +30,7 @@ from tests.waiting import eventually
 # ruff: noqa: SLF001 - the seam between the two paths is not public
 pytestmark = pytest.mark.skipif(bool(why_unavailable()), reason="the native path is not built")
 ANY_RATE = {"limits": LimitsConfig(member_rate=0)}
+ANY_ORDER = NewOrder(1, 1, 1, 1, 2, 1, 0, 0, 1, 1, 0, "any")
 
 
 @pytest.fixture(autouse=True)
@@ -47,11 +51,12 @@ async def lent(v, *clients):
 
 
 async def warm(v, name="alice", side="B"):
-    """A lent session that has the templates of a plain order."""
+    """A lent session that has entered and canceled an order."""
     client = await v.ouch(name)
     client.send(enter("warm", side), cancel("warm"))
     await client.take(2)
     await lent(v, client)
+    v.node.core.catch_up()
     return client
 
 
@@ -70,6 +75,21 @@ async def test_orders_replaces_and_cancels_are_answered_without_the_event_loop(s
         kinds = [stream.read(int.from_bytes(stream.read(2)))[:2] for _ in range(4)]
 
     assert kinds == [b"SA", b"SU", b"SC", b"SJ"]
+
+
+async def test_a_quiet_sessions_first_order_needs_no_event_loop_also_after_a_new_name(start):
+    v = await start()
+    alice, native = await v.ouch("alice"), v.node.core.native
+    for firm in ("", "new"):
+        if firm:
+            await v.admin.create_account("alice", firm)
+            await v.admin.adjust_cash("alice", firm, "USD", "10000", reason="test")
+        await eventually(lambda: native._lent)
+        with blocking(alice) as sock, sock.makefile("rb") as stream:
+            sock.sendall(enter(f"a{firm}", firm=firm, display="N"))
+            packet = stream.read(int.from_bytes(stream.read(2)))
+
+        assert (packet[:2], packet[45:49]) == (b"SA", firm.encode().ljust(4))
 
 
 async def test_a_cancel_in_a_firm_call_is_rejected_without_the_event_loop(start):
@@ -208,7 +228,8 @@ async def test_a_slow_reader_is_dropped_alone(start, monkeypatch):
 
 
 @pytest.mark.slow
-async def test_a_full_ring_holds_orders_back_and_loses_none(start):
+async def test_a_full_ring_holds_orders_back_and_loses_none(start, monkeypatch):
+    monkeypatch.setattr(native_path, "RING_ENTRIES", 1024)
     v = await start(node=ANY_RATE)
     alice, answered = await warm(v), 0
     with blocking(alice) as sock:
@@ -224,6 +245,24 @@ async def test_a_full_ring_holds_orders_back_and_loses_none(start):
     assert {one.reason for one in await alice.take(answered + 1)} == {"S"}
 
 
+async def test_a_lagging_event_index_holds_orders_back_on_the_native_path(start, monkeypatch):
+    v = await start(node=ANY_RATE)
+    alice, core = await warm(v), v.node.core
+    await alice.ask(enter("a"))
+    with monkeypatch.context() as patched:
+        patched.setattr(event_index, "BACKLOG_BYTES_MAX", -1)
+        core.native.review()
+        alice.send(cancel("a"), enter("b"))
+        assert (await alice.next()).kind == "C"
+        with pytest.raises(Overloaded, match="wait for the disk") as refused:
+            await core.submit(encode_command(ANY_ORDER), 1, owner=1)
+        assert refused.value.retry_after_ms > 0
+        assert (core.why_python_path, len(core.native._lent)) == ("", 1)
+        assert core.statistics.accepted == 2
+
+    assert (await alice.next()).token == "b"
+
+
 def requests(chance, first, count):
     pick = chance.choice
     for number in range(first, first + count):
@@ -234,6 +273,7 @@ def requests(chance, first, count):
             cancel(old, 5),
             modify(old, "B", 3),
             enter(new, display="P"),
+            enter(new, pick("TE"), shares, price, display=pick("YAN"), firm=pick(["", "none"])),
             enter("again"),
             replace(old, new, 9, price, display="N"),
         ]

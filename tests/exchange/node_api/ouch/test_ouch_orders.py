@@ -110,6 +110,8 @@ async def test_a_primary_without_a_lease_takes_no_order_and_lets_go(start, monke
         patch.setattr(connection, "NO_LEASE_S", 0.1)
         patch.setattr(connection, "LINGER_S", 0.1)
         patch.setattr(LocalLog, "may_serve", False)
+        if v.node.core.native:  # a replica would have given the loop the end of its lease
+            v.node.core.native.review()
         busy.send(enter("b"))
         for client in (idle, busy):
             with pytest.raises((EOFError, ConnectionError)):
@@ -231,6 +233,7 @@ async def test_orders_of_one_turn_keep_their_origins_and_a_throttled_member_dela
     maker.send(enter("still over"))
     assert (await other.ask(enter("a"))).kind == "A"
     core, log = v.node.core, v.node._host._credentials.access_log  # noqa: SLF001
+    core.catch_up()
     assert core.statistics.accepted == 204
     origins = {
         (event.log_index, event.first_command_no + offset): event.member

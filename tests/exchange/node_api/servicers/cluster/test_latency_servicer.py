@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import time
 from contextlib import closing
 
 import pytest
@@ -10,6 +12,7 @@ from exchange.api.v1 import latency_service_pb2 as pb
 from exchange.api.v1.latency_service_pb2_grpc import LatencyServiceStub
 from exchange.client import new_order
 from exchange.config.node_config import OuchConfig
+from exchange.native.loop import why_unavailable
 from exchange.node.market.telemetry import CoreCollector
 from exchange.sequencer.latency import Histogram
 from tests.exchange.services.audit.rig import audit_records
@@ -48,6 +51,24 @@ async def test_the_bump_survives_a_restart_and_delays_every_path(tmp_path):
 
         (record,) = await eventually(audited)
         assert 0 < record.arrival_time.ToNanoseconds() <= record.time.ToNanoseconds()
+
+
+@pytest.mark.skipif(bool(why_unavailable()), reason="the native path is not built")
+async def test_a_long_query_shows_as_a_stall(tmp_path):
+    async with venue(tmp_path) as v:
+        core, api = v.node.core, v.admin.api(LatencyServiceStub)
+
+        async def stalled():
+            holding = asyncio.ensure_future(core.query(lambda _: time.sleep(0.05)))
+            await v.client("alice").submit_order("ABC", "buy", 1, "99")
+            await holding
+            stalls = (await api.GetLatency(pb.GetLatencyRequest())).stalls
+            return [row for row in stalls if row.name == "query" and row.max_us > 10_000]
+
+        (row,) = await eventually(stalled)
+        samples = [x for family in CoreCollector(core).collect() for x in family.samples]
+    metric = {x.labels.get("le"): x.value for x in samples if x.labels.get("cause") == "query"}
+    assert metric["0.01"] < metric["+Inf"] >= row.count
 
 
 def test_quantiles_are_close_and_within_the_samples():
