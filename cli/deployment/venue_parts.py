@@ -38,6 +38,8 @@ INSTALLED_MASTER_KEY = f"/etc/lockstep/{MASTER_KEY}"
 BACKUP_UNIT, BACKUP_TIMER = "lockstep-backup.service", "lockstep-backup.timer"
 SERVICES_UNIT, SERVICES_FILE = "lockstep-services.service", "services.toml"
 SERVICES_UNITS = SERVICES_UNIT, BACKUP_UNIT, BACKUP_TIMER
+_DR_WEIGHT = b"[Service]\nCPUWeight=100\n"
+"""No order waits for the DR node, so it gets no more than systemd's default share."""
 
 
 def read_nodes(venue: Path) -> list[NodeConfig]:
@@ -157,6 +159,7 @@ def _node_part(venue: Path, node: ClusterNode) -> HostPart:
     files = [unit_file("lockstep-node@.service"), *_copied_files(venue, node.name)]
     if node.kind == "dr":  # the services move there when the site is lost
         files += map(unit_file, SERVICES_UNITS)
+        files.append(HostFile(f"{UNIT_DIRECTORY}/{unit}.d/priority.conf", _DR_WEIGHT, mode=PUBLIC))
     if node.kind != "arbiter":
         files += _s3_files(venue, [unit])
     links = _key_links(venue, node.name)

@@ -11,16 +11,20 @@ from collections import Counter
 from contextlib import contextmanager
 
 import pytest
+from psutil import Process
 
 from chaos.rig.order_paths import commands_by_path
-from cli.local.cluster_files import lay_out
+from cli.local.cluster_files import lay_out, read_nodes
 from cli.local.local_exchange import running
 from cli.local.ports import LOOPBACK, free_port
 from cli.local.shard_files import lay_out_shards, local_shards
+from cli.local.up.supervisor import DR_NICE
 from exchange.client import AsyncClient
 from exchange.native.loop import why_unavailable
+from replication.loop_thread import PYTHON_NICE
 from storage.encryption.master_key import master_key
 from tests.e2e.checked_load import ouch_load
+from tests.e2e.test_split_services import session_nice
 from tests.ouch_rig import ouch_endpoint
 from tests.tidy_source import PACKAGES, ROOT
 from tests.waiting import TIMEOUT_S, eventually
@@ -94,6 +98,15 @@ async def test_plain_up_with_its_services_serves_over_99_percent_natively(tmp_pa
         async with operator(data) as admin:
             assert {"web", "fix", "orders"} <= {one.name for one in await admin.services()}
         await serves_natively(data, metrics, "ABC")
+
+        for node in read_nodes(data):
+            pid = running(node.data).pid
+            base = os.nice(0) + DR_NICE * (node.kind == "dr")
+            levels = Counter(os.getpriority(os.PRIO_PROCESS, x.id) for x in Process(pid).threads())
+            others = min(base + PYTHON_NICE * (node.kind != "arbiter"), 19)
+            assert min(levels) == min(base, 19)
+            assert levels.total() - levels[others] <= 2, "the loop's thread and its starter"
+            assert node.kind != "dr" or session_nice(pid) in {None, min(base, 19)}
 
 
 @needs_loop

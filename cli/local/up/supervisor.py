@@ -22,11 +22,14 @@ from cli.local.up.detached import environment
 from exchange.config.cluster_config import VOTER_KINDS
 from exchange.config.watched_files import WatchedFiles
 from exchange.errors import OperatorFault
+from storage.platform import lower_priority_of
 
 RESTART_S = 2.0
 STOP_S = 30.0
 SERVE = (sys.executable, "-P", "-m", "cli.exchange", "serve", "--ouch", "--config")
 LOG_TAIL = 2000
+DR_NICE = 5
+"""No order waits for the DR node, so it yields to the others."""
 
 
 class SupervisedNode:
@@ -68,6 +71,8 @@ class SupervisedNode:
                 env=environment(),
             )
         self.pid = self._process.pid
+        if self.node.kind == "dr":
+            lower_priority_of(self.pid, DR_NICE)
 
     def poll(self, now: float) -> str:
         """Restart the node if that is due. Returns what happened since the last poll, or ""."""
