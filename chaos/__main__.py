@@ -155,7 +155,13 @@ def _power(options: argparse.Namespace) -> int:
     disk_image.keep_mounts_private()
     seed, cuts, layout = options.seed, options.faults, options.layout
     work = functools.partial(
-        power_run.run, seed=seed, cuts=cuts, layout=layout, tell=_tell, file_system=options.fs
+        power_run.run,
+        seed=seed,
+        cuts=cuts,
+        layout=layout,
+        tell=_tell,
+        file_system=options.fs,
+        late_checkpoints=options.late_checkpoints,
     )
     head = f"{cuts} power cuts on {options.fs}, layout {layout}, seed {seed}"
     return _run("power", head, work, report.cluster_table, options.output)
@@ -313,6 +319,7 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
     power = kinds.add_parser("power", parents=[common, layout], help="power cuts and damage, root")
     power.add_argument("--faults", type=_count, default=DRAWN, help="how many (40)")
     power.add_argument("--fs", choices=disk_image.FILE_SYSTEMS, default="ext4", help="(ext4)")
+    power.add_argument("--late-checkpoints", action="store_true", help="cut in long laps")
     quiet = kinds.add_parser("calm", parents=[common, layout], help="load without faults")
     quiet.add_argument("--minutes", type=_count, default=30, help="how long (30)")
     long = kinds.add_parser("soak", parents=[common], help="day ends and failovers, for long")

@@ -37,6 +37,7 @@ FILES: Final = {
 
 PAGE_BYTES, SECTOR_BYTES = 4096, 512
 RECENT_BYTES: Final = 6000
+END_BYTES: Final = 32
 
 
 class StoredLog(NamedTuple):
@@ -134,7 +135,9 @@ class FileDamage:
 def _draw_offset(file: Path, content: bytes, chance: random.Random) -> int:
     at = chance.choice(used_blocks(content, SECTOR_BYTES)) + chance.randrange(SECTOR_BYTES)
     if file.match(WAL) and chance.random() < 2 / 3 and (bodies := inspect_wal(file).bodies):
-        end = content.index(bodies[-1]) + len(bodies[-1])
+        # A frame that spans two stripes has only one of its ends in one piece.
+        ends = (bodies[-1], bodies[-1][-END_BYTES:], bodies[-1][:END_BYTES])
+        end = next(content.index(part) + len(part) for part in ends if part in content)
         at = max(end - chance.randrange(RECENT_BYTES), 0)
     elif file.suffix == ".mdb" and chance.random() < 1 / 3:  # the header of this or a meta page
         page = chance.choice((0, 1, at // PAGE_BYTES, at // PAGE_BYTES))

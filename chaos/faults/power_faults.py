@@ -10,21 +10,24 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
+from pathlib import Path
 from typing import Final
 
 from chaos.faults.fault import ExpectationFailed, Fault, FaultContext
-from chaos.faults.file_damage import LOG, REGISTER, FileDamage
+from chaos.faults.file_damage import LOG, REGISTER, WAL, FileDamage
 from chaos.rig.cluster import ClusterProcess
 from chaos.rig.disk_image import DiskImage
 from replication.raft.journal import check_journal
-from storage.errors import StorageError
+from storage.errors import CorruptionError, StorageError
 from storage.verify import verify
+from storage.wal import HALF_BYTES, read_live
 
 LOAD_S_MAX: Final = 1.0
 BOOT_GAP_S_MAX: Final = 0.3
 LATE_S: Final = 4.0
 """How long the others may try to lead before a late node boots."""
 
+LONG_LAP_S, LONG_LAP_LOOK_S = 120.0, 0.5
 REPAIR_S, REPAIR_LOOK_S = 90.0, 1.0
 QUICK_SCRUB: Final = {"scrub.cpu_percent": 100, "scrub.pause_s": 3}
 """For a damaged node, which otherwise would first look after five minutes."""
@@ -33,11 +36,20 @@ QUICK_SCRUB: Final = {"scrub.cpu_percent": 100, "scrub.pause_s": 3}
 class PowerCuts:
     """Power cut faults for nodes whose data is on disk images.
 
-    `tell` gets a line for each damage.
+    `tell` gets a line for each damage. With `in_long_laps`, each cut waits until a victim's
+    write-ahead log is written beyond its first stripe.
     """
 
-    def __init__(self, images: Mapping[str, DiskImage], tell: Callable[[str], None]) -> None:
-        self._images, self._tell = images, tell
+    def __init__(
+        self,
+        images: Mapping[str, DiskImage],
+        tell: Callable[[str], None],
+        *,
+        in_long_laps: bool = False,
+    ) -> None:
+        self._images = images
+        self._tell = tell
+        self._in_long_laps = in_long_laps
         self._boot_order: list[str] = []
         self._damaged: set[str] = set()
 
@@ -59,9 +71,11 @@ class PowerCuts:
 
     async def _cut(self, size: int, bent: FaultContext) -> None:
         self._boot_order = bent.chance.sample(sorted(self._images), size)
+        victims = list(map(bent.process, self._boot_order))
+        if self._in_long_laps:
+            await _wait_long_lap(victims)
         await asyncio.sleep(bent.chance.uniform(0, LOAD_S_MAX))
         in_sync = (await bent.cluster.wait_whole()).in_sync
-        victims = list(map(bent.process, self._boot_order))
         await asyncio.to_thread(self._power_off, victims)
         self._tell(f"   cut, in boot order: {', '.join(self._boot_order)}")
         stopped = {process.node.name: process.data_dir for process in victims}
@@ -97,6 +111,23 @@ class PowerCuts:
             with suppress(ExpectationFailed):  # the others may be right to wait for it
                 await bent.answers_within(LATE_S, "")
         last.start()
+
+
+async def _wait_long_lap(victims: Sequence[ClusterProcess]) -> None:
+    files = [process.data_dir / WAL for process in victims]
+    files = [file for file in files if file.exists()]  # an arbiter has none
+    deadline = time.monotonic() + LONG_LAP_S
+    while files and not await asyncio.to_thread(any, map(_is_in_long_lap, files)):
+        if time.monotonic() > deadline:
+            raise ExpectationFailed(f"no lap left its first stripe in {LONG_LAP_S:g} s")
+        await asyncio.sleep(LONG_LAP_LOOK_S)
+
+
+def _is_in_long_lap(file: Path) -> bool:
+    try:
+        return read_live(file).end > HALF_BYTES
+    except CorruptionError:  # it was read in the middle of writes; `_wait_sound` finds damage
+        return False
 
 
 async def _wait_sound(bent: FaultContext, process: ClusterProcess) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from chaos.faults.power_faults import PowerCuts
 from chaos.rig.disk_image import FILE_SYSTEMS, DiskImage
+from chaos.rig.late_checkpoint_node import LATE_CHECKPOINT_NODE
 from chaos.rig.process import SERVE
 from chaos.rig.site import LAYOUTS, loopback
 from chaos.runs.cluster_run import ClusterRun, ClusterSummary
@@ -24,8 +25,12 @@ def run(
     tell: Callable[[str], None],
     file_system: str = FILE_SYSTEMS[0],
     serve: Sequence[str] = SERVE,
+    late_checkpoints: bool = False,
 ) -> ClusterSummary:
-    """Run to the end, or to the first violation. The images stay, unmounted."""
+    """Run to the end, or to the first violation. The images stay, unmounted.
+
+    With `late_checkpoints`, the cuts meet grown write-ahead logs with long laps.
+    """
     kinds, mode = LAYOUTS[layout]
     site = loopback(directory, relayed=False, kinds=kinds)
     images = {}
@@ -36,12 +41,12 @@ def run(
             image.mount()
             make_directory(image.place / node.data.name)
             node.data.symlink_to(image.place / node.data.name)
-        power = PowerCuts(images, tell)
+        power = PowerCuts(images, tell, in_long_laps=late_checkpoints)
         made = ClusterRun(
             directory,
             seed,
             tell,
-            serve=serve,
+            serve=LATE_CHECKPOINT_NODE if late_checkpoints else serve,
             site=site,
             on_single_copy=mode,
             settle=power.wait_repaired,
