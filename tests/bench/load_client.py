@@ -23,9 +23,9 @@ from collections.abc import Iterator
 from functools import partial
 from typing import NamedTuple
 
+from exchange.allocator import keep_memory
 from exchange.api.v1 import market_data_service_pb2 as md
 from exchange.api.v1 import order_service_pb2 as pb
-from exchange.node.process.allocator import keep_memory
 from tests.bench.http2_stream import Http2Stream, message_frames
 from tests.bench.load_reader import Field, LoadReader, class_of, first_message
 from tests.bench.served_node import MEMBERS, OrderFlow

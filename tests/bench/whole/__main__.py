@@ -1,6 +1,6 @@
 """Start `exchange up` and load it from many sessions, one order per message.
 
-This build, release 0.4.0 and a contender such as the floor (floor.cpp) take turns, each alone on
+This build, release 0.5.0 and a contender such as the floor (floor.cpp) take turns, each alone on
 the machine. The release comes from LOCKSTEP_RELEASED_BUILD, or is built from git history. Needs
 Linux and g++, and for one row libquickfix-dev.
 

@@ -16,9 +16,10 @@ from tests.bench.whole.programs import (
     running_grpc_floor,
 )
 from tests.bench.whole.sharded import SHARDED, venue_wide_cpu_us
+from tests.bench.whole.tail_rows import FLOOR, THIS, burst, speed, stalls
 from tests.bench.whole.venue import Setup, running
 
-THIS, RELEASE, FLOOR = "this build", "0.4.0", "floor"
+RELEASE = "0.5.0"
 PROTOCOLS = ("ouch", "grpc", "rest", "fix")
 FIRST_RATES = {"ouch": 8000, "grpc": 2000, "rest": 1500, "fix": 1000}
 PROBE_S, SUSTAINED_S, WARM_UP_S = 4, 30, 0.3
@@ -344,6 +345,7 @@ def idle(options):
 ROWS = {
     row.__name__.replace("_", "-"): row
     for row in (
+        *(speed, stalls, burst),
         *(sustained, low_latency, itch, fix_ouch, shards),
         *(cpu, light_load, fix_rate, fix_quickfix, rest_rate, grpc_rate),
         *(fix_beside, fix_fsync, ouch_tail, protocols, curve, idle),

@@ -35,6 +35,17 @@ def test_every_protocol_and_the_floor_accept_all_orders(tmp_path, capsys):
 
 @pytest.mark.slow
 @pytest.mark.timeout(300)
+def test_the_rows_about_the_tail_run(tmp_path, capsys):
+    rows = ["speed", "stalls", "burst", "--alone", "--setup=bare-single", "--seconds=0.2"]
+    main([*rows, "--rate=20000", f"--directory={tmp_path}"])
+
+    printed = capsys.readouterr().out
+    assert printed.count(" refused") == printed.count(", 0 of ") == 6
+    assert all(text in printed for text in (" x floor", "longest stall", " x before"))
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(300)
 def test_the_curve_of_the_recommended_venue_is_drawn(tmp_path, capsys):
     rows = ["curve", "--recommended", "--alone", "--setup=single", "--seconds=0.2", "--rate=250"]
     main([*rows, f"--plot={tmp_path}/curve.svg", f"--directory={tmp_path}"])

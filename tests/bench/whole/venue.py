@@ -23,6 +23,8 @@ from cli.local.demo.starter_market import MEMBERS
 from cli.local.local_auth import SERVICES, local_token, token_path
 from cli.local.local_exchange import read_endpoint
 from cli.local.ports import free_ports
+from exchange.api.v1.latency_service_pb2 import GetLatencyRequest
+from exchange.api.v1.latency_service_pb2_grpc import LatencyServiceStub
 from exchange.api.v1.runtime_service_pb2 import HeartbeatRequest
 from exchange.api.v1.runtime_service_pb2_grpc import RuntimeServiceStub
 from exchange.client import Client
@@ -67,7 +69,7 @@ SETUPS = {
 RECOMMENDED = Setup(funded=True)
 """The venue that the manual describes."""
 
-RELEASED_EDITION = "0.4"
+RELEASED_EDITION = "0.5"
 
 
 class WatchWithDr(LagWatch):
@@ -146,6 +148,11 @@ class Venue:
                 raise TimeoutError(f"{late[0].name} is at event {late[0].seq} of {last_seq}")
             time.sleep(0.2)
 
+    def latency(self):
+        with grpc.insecure_channel(self._primary) as channel:
+            ask = LatencyServiceStub(channel).GetLatency
+            return ask(GetLatencyRequest(), metadata=_metadata(self.data))
+
     def endpoints(self):
         return json.loads((self.data / "services.json").read_text())
 
@@ -193,13 +200,16 @@ class Venue:
         return [f"{key.key}:{key.secret}" for key in keys[: load.sessions]]
 
 
-def ouch_endpoint(primary, data):
-    metadata = [("lockstep-operator", "b")]
+def _metadata(data):
     if token := local_token(data):
-        metadata = [("authorization", f"Bearer {token}")]
+        return [("authorization", f"Bearer {token}")]
+    return [("lockstep-operator", "b")]
+
+
+def ouch_endpoint(primary, data):
     with grpc.insecure_channel(primary) as channel:
         ask = RuntimeServiceStub(channel).Heartbeat
-        return ask(HeartbeatRequest(instance="bench"), metadata=metadata).ouch_endpoint
+        return ask(HeartbeatRequest(instance="bench"), metadata=_metadata(data)).ouch_endpoint
 
 
 def _name(process):
