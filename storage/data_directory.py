@@ -61,7 +61,9 @@ from storage.marker import (
 from storage.meta import LmdbMeta
 from storage.pages import DERIVED
 from storage.snapshots import LmdbSnapshotStore
-from storage.wal import WAL_ACTION, WAL_FILE, Lap, read_wal
+from storage.wal import WAL_FILE, read_wal
+from storage.wal_format import Lap
+from storage.wal_scan import WAL_ACTION
 
 LOG_DATABASES: Final = (log_table.DATABASE, meta.DATABASE)
 INDEX_DATABASES: Final = (

@@ -42,15 +42,8 @@ from storage.log_table import DATABASE, LogTable, RecordRun, Records
 from storage.meta import LmdbMeta
 from storage.pacing import background_thread
 from storage.tail_doubt import TailDoubt, add_doubt
-from storage.wal import (
-    LAP_BYTES,
-    WAL_FILE,
-    Lap,
-    WriteAheadLog,
-    read_live,
-    read_wal,
-    read_wal_with_end,
-)
+from storage.wal import LAP_BYTES, WAL_FILE, WriteAheadLog, read_live, read_wal, read_wal_with_end
+from storage.wal_format import Lap
 from storage.wal_growth import WalGrowth
 
 T = TypeVar("T")

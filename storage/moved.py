@@ -633,6 +633,7 @@ MOVED = {
     "exchange.sim.native:EXTENSION SOURCES": "exchange.native.topics",
     "exchange.superseded": "exchange.node.data.superseded",
     "replication.errands": "replication.background_io",
+    "storage.wal:WAL_ACTION": ".wal_scan",
 }
 MOVED |= {
     old: old.partition(":")[0].rpartition(".")[0] + new

@@ -40,7 +40,7 @@ from replication.protocol.replica import Replica
 from replication.protocol.takeover import Takeover
 from replication.repair import copies
 from replication.repair.directory import DirectoryRepair
-from storage import journal, wal
+from storage import journal, wal_scan
 from storage.format import next_chain_digest
 
 if TYPE_CHECKING:
@@ -338,8 +338,8 @@ MUTANTS: dict[str, Mutant] = {
             "damage-is-the-end",
             "the first unreadable frame of the write-ahead log is taken for its end",
             (
-                (wal, "_durable", lambda *_: {}),
-                (wal, "_is_end_damaged", lambda *_: False),
+                (wal_scan, "_durable", lambda *_: {}),
+                (wal_scan, "_is_end_damaged", lambda *_: False),
                 (journal, "add_doubt", lambda *_: None),
             ),
             first_seed=DAMAGE_SEEDS.start,

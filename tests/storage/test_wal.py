@@ -24,6 +24,7 @@ from storage.journal import LmdbJournal
 from storage.log_table import RecordRun
 from storage.verify import verify
 from storage.wal import WAL_FILE, WriteAheadLog, inspect_wal, read_live, read_wal
+from storage.wal_format import encode_note
 from tests.effort import often
 from tests.waiting import TIMEOUT_S
 
@@ -352,7 +353,7 @@ def test_live_reader_retries_across_a_lap_switch(tmp_path: Path) -> None:
 def test_entry_content_cannot_forge_a_durability_note(tmp_path: Path) -> None:
     """Quantity, price and expiry of an order are 24 bytes that a member chooses."""
     file = tmp_path / WAL_FILE
-    forged = b"".join(wal._note(lap, 1 << 40) for lap in range(1, 20))  # noqa: SLF001
+    forged = b"".join(encode_note(lap, 1 << 40) for lap in range(1, 20))
     with mock.patch.object(wal, "HALF_BYTES", HALF):
         log = WriteAheadLog(file, read_wal(file))
         for _ in range(100):
@@ -370,7 +371,7 @@ def test_legacy_durable_count_in_the_header_is_honored(tmp_path: Path) -> None:
     lap = read_wal(file)
     half = lap.number % 2 * wal.HALF_BYTES
     content = bytearray(file.read_bytes())
-    note = wal._note(lap.number, 10)  # noqa: SLF001 - as they wrote it
+    note = encode_note(lap.number, 10)  # as they wrote it
     content[half : half + 24] = note
     content[half + 32 : half + 64] = bytes(32)
     content[half + lap.end : half + lap.end + 24] = bytes(24)

@@ -13,7 +13,7 @@ from unittest import mock
 import pytest
 
 from storage import journal as journal_module
-from storage import wal, wal_growth
+from storage import wal, wal_growth, wal_scan
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError, DiskFaultError
 from storage.journal import LmdbJournal
@@ -185,7 +185,7 @@ def test_a_restart_keeps_only_the_stripes_in_use(log, tmp_path, before, now, str
 
 def test_short_laps_are_read_without_the_rest_of_the_file(log, tmp_path):
     log.append(b"one")
-    with mock.patch.object(wal, "read_halves", wraps=wal.read_halves) as read:
+    with mock.patch.object(wal_scan, "read_halves", wraps=wal_scan.read_halves) as read:
         assert read_wal(tmp_path / "wal").bodies == [b"one"]
     assert [call.args[2] for call in read.call_args_list] == [3]
 

@@ -15,7 +15,8 @@ from pathlib import Path
 from exchange.services.fix.redo_v1 import SUPERSEDED, read_file
 from exchange.services.runtime.state.rebuilding import SUFFIX
 from storage.durable import PARTIAL, PRIVATE, fsync_directory, move_durably, write_durably
-from storage.wal import Lap, WriteAheadLog, inspect_wal
+from storage.wal import WriteAheadLog, inspect_wal
+from storage.wal_format import Lap
 
 NAMES = ("redo-0", "redo-1")
 WAL_NAME = "redo-log"
