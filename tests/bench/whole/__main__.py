@@ -44,6 +44,11 @@ def parse(arguments):
     add("--runs", type=int, default=1, help="of each row; the medians are reported")
     add("--seconds", type=float, help="of each measurement")
     add("--rate", type=float, default=0, help="of the open loop; `sustained` then tries no other")
+    add(
+        "--half",
+        action="store_true",
+        help="of the rates of speed, stalls and burst; if the floor is late",
+    )
     add("--orders", type=int, default=200_000, help="of `cpu`")
     add("--protocol", dest="protocols", action="append", choices=PROTOCOLS)
     add("--setup", choices=SETUPS, help="instead of the row's own; bare = without services")

@@ -27,7 +27,8 @@ RECOVERY_S = 2
 
 
 def _chosen(options, setup, load):
-    load = load._replace(seconds=options.seconds or load.seconds, rate=options.rate or load.rate)
+    rate = options.rate or (load.rate / 2 if options.half else load.rate)
+    load = load._replace(seconds=options.seconds or load.seconds, rate=rate)
     return options.setup or setup, load
 
 
