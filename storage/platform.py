@@ -125,17 +125,18 @@ def lower_priority(nice: int) -> None:
     With autogroup scheduling, Linux shares the CPU between sessions and `nice` counts only within
     one, so the session gets that value too. In a CPU cgroup, only the process's value counts.
     """
-    _set_session_nice("self", os.nice(nice))
+    set_session_nice("self", os.nice(nice))
 
 
 def lower_priority_of(pid: int, nice: int) -> None:
     """As `lower_priority`, for a child that has just been started in a session of its own."""
     level = min(os.getpriority(os.PRIO_PROCESS, pid) + nice, _NICE_MAX)
     os.setpriority(os.PRIO_PROCESS, pid, level)
-    _set_session_nice(str(pid), level)
+    set_session_nice(str(pid), level)
 
 
-def _set_session_nice(process: str, level: int) -> None:
+def set_session_nice(process: str, level: int) -> None:
+    """Set the nice value of the session of a pid or of "self". Any from 0 up is allowed."""
     for _ in range(_AUTOGROUP_TRIES):
         try:
             (PROC / f"{process}/autogroup").write_text(str(level))

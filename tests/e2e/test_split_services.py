@@ -21,6 +21,7 @@ from cli.local.local_exchange import is_alive
 from cli.local.ports import free_port
 from exchange.client import AsyncClient
 from exchange.services.runtime.definition import choose_services
+from exchange.services.runtime.hosting.priority import HOLD_S
 from exchange.services.runtime.hosting.roles import CONSUMER_NICE
 from tests.cli.conftest import Up, exchange
 from tests.waiting import TIMEOUT_S, eventually
@@ -89,7 +90,9 @@ async def test_gateways_run_alone_and_only_consumers_at_lower_priority(admin):
         (pid,) = pids[name]
         nice = min(os.nice(0) + added, 19)
         assert psutil.Process(pid).nice() == nice
-        assert not added or session_nice(pid) in {None, nice}
+    (pid,) = pids["audit"]  # it may have been late at its start
+    lowered = {None, psutil.Process(pid).nice()}
+    await eventually(lambda: session_nice(pid) in lowered, seconds=HOLD_S + TIMEOUT_S)
 
 
 async def test_one_port_has_the_metrics_and_health_of_all_processes(up, admin):

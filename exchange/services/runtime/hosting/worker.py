@@ -14,6 +14,7 @@ from exchange.config.start_faults import is_configuration_error
 from exchange.errors import OperatorFault
 from exchange.services.runtime.cluster.connections import log
 from exchange.services.runtime.hosting.host import ServiceHost
+from exchange.services.runtime.hosting.priority import ConsumerPriority
 from exchange.services.runtime.hosting.process import WATCH_S, StartupReport, run_host, start
 from exchange.services.runtime.hosting.readiness import states_of
 from exchange.services.runtime.hosting.roles import ProcessRole
@@ -53,8 +54,12 @@ def run_worker(
         started = await start(host)
         reported, states = host.endpoints, states_of(host)
         send(WorkerStatus(reported, started, states=states))
+        priority = ConsumerPriority(role.nice)
         while True:
             await host.watch(WATCH_S)
+            if role.nice:
+                seqs = [runner.context.seq for runner in host.runners.values()]
+                await priority.review(seqs, host.shared.link.latest.last_seq)
             if (now := host.endpoints) != reported:
                 both = dict.fromkeys(reported, "") | now
                 send(WorkerStatus({key: to for key, to in both.items() if to != reported.get(key)}))
