@@ -135,14 +135,18 @@ def lower_priority_of(pid: int, nice: int) -> None:
     set_session_nice(str(pid), level)
 
 
-def set_session_nice(process: str, level: int) -> None:
-    """Set the nice value of the session of a pid or of "self". Any from 0 up is allowed."""
+def set_session_nice(process: str, level: int) -> bool:
+    """Set the nice value of the session of a pid or of "self"; False if it should be tried again.
+
+    Levels from 0 up need no privileges. Without autogroup scheduling, it does nothing.
+    """
     for _ in range(_AUTOGROUP_TRIES):
         try:
             (PROC / f"{process}/autogroup").write_text(str(level))
         except BlockingIOError:  # unprivileged changes are limited to ten a second, system-wide
             time.sleep(0.1)
         except OSError:
-            return
+            return True
         else:
-            return
+            return True
+    return False

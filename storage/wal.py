@@ -17,7 +17,7 @@ Each frame is written together with a trailing note that counts the frames befor
 where the log ends. When there is time after the flush, the note is rewritten to count the last
 frame too. The next frame overwrites the note, so that a flush writes one page; two take 50 us more.
 
-`storage.wal_format` has the bytes, and `storage.wal_scan` the checks for damage.
+`storage.wal_format` defines the on-disk layout, and `storage.wal_scan` checks it for damage.
 """
 
 from __future__ import annotations

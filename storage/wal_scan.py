@@ -1,4 +1,4 @@
-"""Finds all that is valid in a write-ahead log, and tells damage from a torn write.
+"""Scan a write-ahead log for valid frames, and distinguish damage from a torn write.
 
 An unreadable frame is damaged, not torn, if a later frame is valid, if a note counts it, or if all
 its sectors were written (`storage.wal_sectors`).

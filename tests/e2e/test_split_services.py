@@ -90,7 +90,7 @@ async def test_gateways_run_alone_and_only_consumers_at_lower_priority(admin):
         (pid,) = pids[name]
         nice = min(os.nice(0) + added, 19)
         assert psutil.Process(pid).nice() == nice
-    (pid,) = pids["audit"]  # it may have been late at its start
+    (pid,) = pids["audit"]  # it may have lagged at its start
     lowered = {None, psutil.Process(pid).nice()}
     await eventually(lambda: session_nice(pid) in lowered, seconds=HOLD_S + TIMEOUT_S)
 

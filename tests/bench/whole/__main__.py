@@ -44,11 +44,7 @@ def parse(arguments):
     add("--runs", type=int, default=1, help="of each row; the medians are reported")
     add("--seconds", type=float, help="of each measurement")
     add("--rate", type=float, default=0, help="of the open loop; `sustained` then tries no other")
-    add(
-        "--half",
-        action="store_true",
-        help="of the rates of speed, stalls and burst; if the floor is late",
-    )
+    add("--half", action="store_true", help="halve the rates of `speed`, `stalls` and `burst`")
     add("--orders", type=int, default=200_000, help="of `cpu`")
     add("--protocol", dest="protocols", action="append", choices=PROTOCOLS)
     add("--setup", choices=SETUPS, help="instead of the row's own; bare = without services")
@@ -56,6 +52,8 @@ def parse(arguments):
     options = parser.parse_args(arguments)
     if unknown := set(options.rows) - set(ROWS):
         parser.error(f"no row is named {unknown.pop()}; there are {', '.join(ROWS)}")
+    if options.half and options.rate:
+        parser.error("give either --half or --rate")
     if options.plot and "curve" not in (options.rows or ROWS):
         parser.error("--plot needs the row curve")
     options.setup = SETUPS.get(options.setup)

@@ -69,7 +69,8 @@ def stalls(options):
     with running(None, setup, options.directory) as venue:
         print(f"  {venue.run_unwatched(load)}")
         own_us = [row.max_us for row in _shown_stalls(venue) if row.name not in OUTSIDE_CAUSES]
-    yield "longest stall but for a core or a disk, ms", THIS, max(own_us, default=0) / 1000, None
+    figure = f"longest stall at {load.rate:,.0f}/s but for a core or a disk, ms"
+    yield figure, THIS, max(own_us, default=0) / 1000, None
 
 
 def burst(options):
@@ -85,5 +86,6 @@ def burst(options):
             print(f"  {name}, before: {before}\n  during: {during}\n  after: {after}")
             _shown_stalls(venue)
         yield f"orders/s taken of {flood.rate:,.0f}/s ({setup})", name, during.rate, None
-        yield f"p99 ms around a burst, {name}", "before", before.p99_ms, "before"
-        yield f"p99 ms around a burst, {name}", "after", after.p99_ms, "before"
+        figure = f"p99 ms at {usual.rate:,.0f}/s around a burst, {name}"
+        yield figure, "before", before.p99_ms, "before"
+        yield figure, "after", after.p99_ms, "before"

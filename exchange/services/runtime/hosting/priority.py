@@ -1,10 +1,10 @@
-"""A process of consumers yields the CPU only while it keeps up.
+"""Restore the CPU priority of a process of consumers while it lags.
 
-The native loops take whatever CPU they get, since they then make smaller entries. On shared cores,
-consumers that always yielded would fall behind at half the rate that they can sustain.
+Given spare CPU, the native loops write smaller entries and use all of it. On shared cores,
+consumers at a fixed low priority would then sustain half the rate.
 
-Only the session's nice value changes, because without privileges a process cannot lower its own.
-Under systemd that has no effect, and the units' weights apply.
+Only the session's nice value changes, because an unprivileged process cannot reduce its own. That
+needs Linux's autogroup scheduling, and has no effect in a CPU cgroup, as under systemd.
 """
 
 from __future__ import annotations
@@ -14,39 +14,36 @@ import math
 import os
 import time
 from collections.abc import Iterable
-from typing import Final
+from typing import Any, Final
 
+from exchange.services.runtime.context import Context
 from storage.platform import set_session_nice
 
 HOLD_S: Final = 30.0
-"""How long it has to keep up before it yields again."""
+"""Seconds without lag before the priority is lowered again."""
 
 
 class ConsumerPriority:
-    """Raises the priority of this process's session while one of its services is late.
+    """Sets the nice value of this process's session. Create it after the priority is lowered."""
 
-    Args:
-        nice: what the process has added to its nice value.
-    """
-
-    def __init__(self, nice: int) -> None:
+    def __init__(self) -> None:
         self._low_nice = os.nice(0)
-        self._full_nice = max(self._low_nice - nice, 0)
+        self._full_nice = min(self._low_nice, 0)  # a new session has 0
         self._session_nice = self._low_nice
-        self._earlier_newest_seq = 0
-        self._late_at = -math.inf
+        self._newest_seqs: dict[int, int] = {}  # by shard number
+        self._lagged_at = -math.inf
 
-    async def review(self, seqs: Iterable[int | None], newest_seq: int) -> None:
-        """Call it about once a second. A service is late if it lacks an event of the last call.
-
-        Args:
-            seqs: the services' positions; None for one that follows no stream.
-        """
+    async def review(self, services: Iterable[Context[Any]]) -> None:
+        """Call it about once a second. A service lags if it lacks an event of the previous call."""
         now = time.monotonic()
-        if any(seq is not None and seq < self._earlier_newest_seq for seq in seqs):
-            self._late_at = now
-        self._earlier_newest_seq = newest_seq
-        wanted = self._full_nice if now < self._late_at + HOLD_S else self._low_nice
-        if wanted != self._session_nice:
+        # More CPU would not help a service that waits for its database or broker.
+        shards = [shard for ctx in services if "stalled" not in ctx.alarms for shard in ctx.shards]
+        for shard in shards:
+            if shard.seq is not None and shard.seq < self._newest_seqs.get(shard.number, 0):
+                self._lagged_at = now
+        self._newest_seqs = {shard.number: shard.heard_seq for shard in shards}
+        wanted = self._full_nice if now < self._lagged_at + HOLD_S else self._low_nice
+        if wanted == self._session_nice:
+            return
+        if await asyncio.to_thread(set_session_nice, "self", wanted):
             self._session_nice = wanted
-            await asyncio.to_thread(set_session_nice, "self", wanted)

@@ -54,12 +54,11 @@ def run_worker(
         started = await start(host)
         reported, states = host.endpoints, states_of(host)
         send(WorkerStatus(reported, started, states=states))
-        priority = ConsumerPriority(role.nice)
+        priority = ConsumerPriority()
         while True:
             await host.watch(WATCH_S)
             if role.nice:
-                seqs = [runner.context.seq for runner in host.runners.values()]
-                await priority.review(seqs, host.shared.link.latest.last_seq)
+                await priority.review(runner.context for runner in host.runners.values())
             if (now := host.endpoints) != reported:
                 both = dict.fromkeys(reported, "") | now
                 send(WorkerStatus({key: to for key, to in both.items() if to != reported.get(key)}))

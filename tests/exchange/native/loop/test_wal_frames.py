@@ -1,4 +1,4 @@
-"""The loop's writes to the write-ahead log, against the format in `storage.wal`."""
+"""The loop's writes to the write-ahead log, against the format in `storage.wal_format`."""
 
 from __future__ import annotations
 
