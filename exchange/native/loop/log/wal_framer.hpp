@@ -1,8 +1,8 @@
 // The frames of the write-ahead log, and their offsets in its file. No I/O.
 //
-// storage/wal.py defines the file, and storage/journal.py the body of a frame. The file's two halves are used in
-// turn, and one pass over a half is a lap. A durable mark, which wal.py calls a note, follows the last frame and says
-// how many frames of the lap are flushed.
+// storage/wal_format.py defines the file, and storage/journal.py the body of a frame. The file's two halves are used
+// in turn, and one pass over a half is a lap. A durable mark, which Python calls a note, follows the last frame and
+// says how many frames of the lap are flushed.
 //
 // A half consists of stripes, as storage/wal_stripes.py describes. A lap ends with the first one if the next lap is
 // free. Otherwise it goes on in the others, so that the loop does not wait for a late checkpoint.
