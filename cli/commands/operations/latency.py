@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from cli.framework.output import TABLE
 from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, noun, with_app
 
@@ -50,7 +51,7 @@ def latency(app: App, histogram: bool) -> None:
         for row in found.stalls
         if row.count
     ]
-    if stalls and app.output.is_table:
+    if stalls and app.output.form == TABLE:  # CSV can have only one table
         app.output.table(("stall", "count", "total us", "p99 us", "max us"), stalls)
 
 

@@ -129,8 +129,8 @@ class MemberRates:
         self._warn_at_s[member_id] = now_s + WARN_AGAIN_S
         member = self._directory.member(member_id)
         log.warning(
-            "member %s sends more than %s commands a second; some are refused (`exctl kill engage "
-            "--member` stops it)",
+            "member %s sends more than %s commands a second; some are delayed or refused "
+            "(`exctl kill engage --member` stops it)",
             member.name if member else member_id,
             self._rate,
         )

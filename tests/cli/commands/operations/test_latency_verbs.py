@@ -25,6 +25,7 @@ def test_a_load_shows_in_the_plot_and_the_reports(up, exctl, tmp_path):
     assert len(etree.parse(tmp_path / "a.svg").findall("{*}circle")) == 3
     assert "alice,210," in exctl("fairness", "report", "-o", "csv").stdout
     assert exctl.json("latency")["stages"][-1]["name"] == "total"
+    assert len(exctl("latency", "-o", "csv").stdout.splitlines()) == 7  # a heading and the stages
     assert "#" in exctl("latency", "--histogram").stdout
     exctl("fairness", "set", "--no-speed-bump")
     assert "speed bump: off" in exctl("fairness", "report").stdout
