@@ -31,7 +31,7 @@ BUILD := $(BIN)/python setup.py build_ext --inplace $(LOGGED)
 # --no-deps: the lock is closed over its dependencies.
 INSTALL := tools/pip-install $(BIN)/python --no-deps
 IN_PARALLEL = --no-print-directory --silent $(if $(findstring -j,$(MAKEFLAGS)),,--jobs)
-BIOME_VERSION := 2.6.11
+BIOME_VERSION := 2.6.13
 BIOME_HOME := $(VENV)/biome-$(BIOME_VERSION)
 BIOME := $(BIOME_HOME)/node_modules/.bin/biome
 CONSOLE := exchange/services/web/console
@@ -323,19 +323,19 @@ $(NATIVE): $(BUILD_INPUTS) $(MISSING_MODULES) | $(EDITABLE)
 
 $(BIN)/python:
 	@found=; \
-	for candidate in $(if $(PY),"$(PY)",python3.11 python3.12 python3.13 python3.14 python3); do \
-	  if "$$candidate" -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null; then \
+	for candidate in $(if $(PY),"$(PY)",python3.14 python3); do \
+	  if "$$candidate" -c 'import sys; sys.exit(sys.version_info < (3, 14))' 2>/dev/null; then \
 	    found="$$candidate"; break; \
 	  fi; \
 	done; \
 	if [ -z "$$found" ]; then \
-	  echo "make setup: no Python 3.11 or newer found$(if $(PY), at PY=$(PY))." >&2; \
-	  echo "Install one, or name it: make setup PY=/path/to/python3.11" >&2; \
+	  echo "make setup: no Python 3.14 or newer found$(if $(PY), at PY=$(PY))." >&2; \
+	  echo "Install one, or name it: make setup PY=/path/to/python3.14" >&2; \
 	  exit 1; \
 	fi; \
 	if ! "$$found" -c 'import ensurepip, venv' 2>/dev/null; then \
 	  echo "make setup: $$found cannot make virtual environments (venv or ensurepip missing)." >&2; \
-	  echo "On Debian or Ubuntu: apt install python3-venv. Or name another with PY=..." >&2; \
+	  echo "On Debian or Ubuntu: apt install python3.14-venv. Or name another with PY=..." >&2; \
 	  exit 1; \
 	fi; \
 	echo "setup: $$("$$found" --version) -> $(VENV)"; \

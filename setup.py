@@ -156,7 +156,7 @@ class BuildTuned(build_ext):
             try:
                 made = self.compiler.compile([str(empty)], output_dir=folder, extra_postargs=flags)
                 self.compiler.link_shared_object(made, "empty.so", folder, extra_postargs=flags)
-            except (CompileError, LinkError):
+            except CompileError, LinkError:
                 return False
         return True
 

@@ -27,7 +27,6 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
-from typing import TypeVar
 
 from chaos.faults.catalog import (
     BAD_CLOCKS,
@@ -57,15 +56,6 @@ from chaos.runs import (
 from chaos.runs.scenarios import SCENARIOS
 from cli.framework.exit_codes import INTERRUPTED
 
-S = TypeVar(
-    "S",
-    cluster_run.ClusterSummary,
-    kill9.Kill9Summary,
-    dr_move.DrSummary,
-    behind.BehindSummary,
-    report.DaySummary,
-    report.FailoverSummary,
-)
 RESULT = Path("var/chaos/latest.json")
 DR_MOVE = {
     "cme": "CME 27 November 2025: a site was lost for ten hours, the other one was not used.",
@@ -261,7 +251,16 @@ def _day(options: argparse.Namespace) -> int:
     return _run("day", head, work, report.day_table, options.output)
 
 
-def _run(
+def _run[
+    S: (
+        cluster_run.ClusterSummary,
+        kill9.Kill9Summary,
+        dr_move.DrSummary,
+        behind.BehindSummary,
+        report.DaySummary,
+        report.FailoverSummary,
+    )
+](
     kind: str,
     head: str,
     work: Callable[[Path], S],

@@ -6,13 +6,13 @@ FROM mambaorg/micromamba:2.3.2 AS postgresql
 USER root
 RUN micromamba create --yes --quiet --prefix /opt/postgresql --override-channels --channel conda-forge postgresql=18
 
-FROM python:3.11-bookworm AS build
+FROM python:3.14-bookworm AS build
 COPY . /src
 RUN python -m venv /opt/lockstep \
  && /opt/lockstep/bin/pip install --no-cache-dir -c /src/requirements.lock '/src[all]' \
  && /opt/lockstep/bin/python -I -c 'import exchange.engine.native._core, exchange.native._auxiliary, exchange.native._loop'
 
-FROM python:3.11-slim-bookworm
+FROM python:3.14-slim-bookworm
 COPY --from=postgresql /opt/postgresql /opt/postgresql
 # curl runs the health probes, which need a client certificate. Statements need fonts.
 RUN apt-get update \

@@ -10,11 +10,9 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Coroutine
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from exchange.redaction import describe
-
-Result = TypeVar("Result")
 
 CLEANUP_S = 10.0
 """How long a cancelled task may clean up before it is cancelled again."""
@@ -45,7 +43,7 @@ async def end_other_tasks() -> None:
         await asyncio.wait(others)
 
 
-async def leaving_no_tasks(main: Awaitable[Result]) -> Result:
+async def leaving_no_tasks[Result](main: Awaitable[Result]) -> Result:
     """Wrap a server's main coroutine: `asyncio.run` cancels the remaining tasks only once."""
     try:
         return await main
@@ -56,8 +54,7 @@ async def leaving_no_tasks(main: Awaitable[Result]) -> Result:
 class TaskGroup:
     """An asyncio task group in which a cancellation wins over errors, which are then logged.
 
-    Python 3.11's group raises the errors instead. After a child's failure it can also leave
-    `Task.cancelling()` raised, so that the client takes a closed call for a cancelled task.
+    asyncio's group raises the errors instead.
     """
 
     def __init__(self) -> None:
@@ -95,7 +92,7 @@ class TaskGroup:
         if self._errors:
             raise BaseExceptionGroup("unhandled errors in a TaskGroup", self._errors) from None
 
-    def create_task(
+    def create_task[Result](
         self, work: Coroutine[Any, Any, Result], *, name: str | None = None
     ) -> asyncio.Task[Result]:
         """Start a child. Its failure cancels the other children and the body."""

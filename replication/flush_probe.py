@@ -98,7 +98,7 @@ def _run_queue_ns() -> int:
     """How long this thread has waited for a CPU; 0 where the kernel does not say."""
     try:
         return int(SCHEDULER_FILE.read_bytes().split()[1])
-    except (FileNotFoundError, PermissionError):
+    except FileNotFoundError, PermissionError:
         return 0
 
 

@@ -12,9 +12,7 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from queue import SimpleQueue
-from typing import Any, Final, TypeVar
-
-T = TypeVar("T")
+from typing import Any, Final
 
 PYTHON_NICE: Final = 5
 """A third of the loop's weight, which halves OUCH's p99 on shared cores. gRPC is decoded in Python,
@@ -32,7 +30,7 @@ def reserve_full_priority() -> None:
     os.nice(PYTHON_NICE)
 
 
-def run_at_full_priority(run: Callable[[], T]) -> T:
+def run_at_full_priority[T](run: Callable[[], T]) -> T:
     """Call `run` on a new thread and wait for it, or call it here if no priority was lowered."""
     if not _is_reserved.is_set():
         return run()
@@ -52,7 +50,7 @@ def _start_threads() -> None:
         del run, outcome, thread  # an ended grant's loop holds descriptors and memory
 
 
-def _work(run: Callable[[], T], outcome: Future[T]) -> None:
+def _work[T](run: Callable[[], T], outcome: Future[T]) -> None:
     try:
         outcome.set_result(run())
     except BaseException as error:  # outermost: the waiting thread raises it

@@ -33,7 +33,7 @@ import struct
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from pathlib import Path
-from typing import Final, NamedTuple, TypeVar, TypeVarTuple
+from typing import Final, NamedTuple, TypeVarTuple
 
 from storage.env import LmdbEnv
 from storage.errors import StorageError
@@ -46,7 +46,6 @@ from storage.wal import LAP_BYTES, WAL_FILE, WriteAheadLog, read_live, read_wal,
 from storage.wal_format import Lap
 from storage.wal_growth import WalGrowth
 
-T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
 
 LAP_ENTRIES: Final = 1024
@@ -353,7 +352,7 @@ class LmdbJournal(LogTable):
             return super()._slice(start, min(end, first))
         return list(enumerate(records[start - first : end - first], start))
 
-    def on_disk(self, write: Callable[[*Ts], T], *arguments: *Ts) -> T:
+    def on_disk[T](self, write: Callable[[*Ts], T], *arguments: *Ts) -> T:
         """Call a function that writes the WAL; its OSError becomes a DiskFaultError."""
         try:
             return write(*arguments)

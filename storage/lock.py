@@ -67,7 +67,7 @@ def holder(directory: Path) -> int:
     """Return the pid that the lock file names; 0 when there is none."""
     try:
         text = (directory / LOCK_FILE).read_text(encoding="ascii").strip()
-    except (OSError, UnicodeDecodeError):
+    except OSError, UnicodeDecodeError:
         return 0
     return int(text) if text.isdecimal() else 0
 
@@ -76,7 +76,7 @@ def is_held(directory: Path) -> bool:
     """Return whether a process holds the lock now. Raises OSError."""
     try:
         fd = os.open(directory / LOCK_FILE, os.O_RDONLY | os.O_CLOEXEC)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return False
     try:
         fcntl.flock(fd, fcntl.LOCK_SH | fcntl.LOCK_NB)

@@ -225,7 +225,7 @@ class LogTable:
         """Return the record at `index`; None if it is damaged or not in the log."""
         try:
             return LogRecord(*self._record(index))
-        except (CorruptionError, EntryNotFoundError):
+        except CorruptionError, EntryNotFoundError:
             return None
 
     def stored_record(self, index: int) -> bytes:

@@ -11,9 +11,7 @@ import threading
 import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final, TypeVar
-
-T = TypeVar("T")
+from typing import Final
 
 SLICE_S: Final = 250e-6
 PAUSE_S: Final = 30e-6
@@ -26,12 +24,12 @@ def background_thread(name: str) -> ThreadPoolExecutor:
     return ThreadPoolExecutor(1, name, initializer=lambda: setattr(_thread, "is_paced", True))
 
 
-def paced(items: Iterable[T]) -> Iterable[T]:
+def paced[T](items: Iterable[T]) -> Iterable[T]:
     """Iterate over `items`; on a `background_thread`, pause after every SLICE_S of work."""
     return _with_pauses(items) if hasattr(_thread, "is_paced") else items
 
 
-def _with_pauses(items: Iterable[T]) -> Iterator[T]:
+def _with_pauses[T](items: Iterable[T]) -> Iterator[T]:
     ends = time.perf_counter() + SLICE_S
     for item in items:
         yield item

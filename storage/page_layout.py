@@ -155,7 +155,7 @@ def _parse(content: bytes, number: int) -> _Page:
         raise LayoutError(f"page {number} has a damaged record header") from error
     if [*sorted(starts), len(content)] != [nodes_start, *sorted(ends)]:
         raise LayoutError(f"the records of page {number} overlap or leave a gap")
-    if not all(map(lt, page.keys, page.keys[1:])):
+    if not all(map(lt, page.keys, page.keys[1:], strict=False)):
         raise LayoutError(f"the keys of page {number} are out of order")
     return page
 

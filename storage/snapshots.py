@@ -17,7 +17,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from io import BytesIO
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import lmdb
 
@@ -52,8 +52,6 @@ _MANIFESTS: Final = KeyRange(DATABASE)
 _Infos = list[SnapshotInfo]
 _Refused = list[RefusedSnapshot]
 _Indexes = list[int]
-
-S = TypeVar("S")
 
 
 def deleted_as_foreign(environment: Path) -> set[int]:
@@ -271,7 +269,7 @@ class LmdbSnapshotStore:
         for index in reversed(self._indexes()):
             try:
                 return self.check(index)
-            except (CorruptionError, EntryNotFoundError):
+            except CorruptionError, EntryNotFoundError:
                 continue  # corrupt, or deleted concurrently in favour of newer ones
         return None
 
@@ -323,7 +321,7 @@ class LmdbSnapshotStore:
                 self._delete(index)
         return old
 
-    def _newest(
+    def _newest[S](
         self, read: Callable[[int], S], at_most: int | None = None
     ) -> tuple[S | None, _Refused]:
         refused: _Refused = []
@@ -367,7 +365,7 @@ class LmdbSnapshotStore:
     def _stored(self, info: SnapshotInfo) -> SnapshotInfo | None:
         try:
             stored, _ = self.read(info.log_index)
-        except (EntryNotFoundError, CorruptionError):
+        except EntryNotFoundError, CorruptionError:
             return None  # absent, or damaged and about to be replaced
         return stored if replace(stored, engine=info.engine) == info else None
 

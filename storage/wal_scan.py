@@ -202,7 +202,7 @@ def _laps(halves: Halves) -> list[Lap]:
     for half, salt in zip(halves.by_parity, salts, strict=True):
         if read_note(half, SALTED_NOTE_AT, salt):  # the other half's salt may be damaged
             salts = [salt, salt]
-    laps = list(map(read_half, halves.by_parity, salts))
+    laps = list(map(read_half, halves.by_parity, salts, strict=False))
     if laps[0].number % 2:  # a misplaced block
         laps[0] = Lap(0, [], FIRST_FRAME_AT, salt=salts[0])
     if not laps[1].number % 2:

@@ -155,7 +155,7 @@ class LoadTrader:
                     self._history.unknown(self._key(command))
                     self._again.append(command)
                     self.repeats += 1
-                except (UnavailableError, OverloadedError):
+                except UnavailableError, OverloadedError:
                     self._refused(command)
                     await asyncio.sleep(REFUSED_PAUSE_S)
                 else:

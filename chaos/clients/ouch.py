@@ -132,7 +132,7 @@ class OuchClient:
                 try:
                     size = int.from_bytes(await self.reader.readexactly(2))
                     body = await self.reader.readexactly(size)
-                except (OSError, EOFError):
+                except OSError, EOFError:
                     self.close()
                     raise
                 if body != b"H":

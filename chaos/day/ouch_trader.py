@@ -132,7 +132,7 @@ class OuchTrader(Trader):
 
 
 async def _read(reader: asyncio.StreamReader, silence_s: float) -> bytes:
-    async with asyncio.timeout(silence_s):  # wait_for can swallow a cancellation in Python 3.11
+    async with asyncio.timeout(silence_s):
         return await reader.read(1 << 16)
 
 

@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from decimal import Decimal
 from http import HTTPStatus
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import aiohttp
 
@@ -39,7 +39,6 @@ RESTRAINT, RESTRAINT_S_MAX = 5, 1.5
 """It also waits so many times as long as its last answer took, or a slow machine would drown."""
 
 IOC_SHARE, CANCEL_SHARE = 0.15, 0.15
-T = TypeVar("T")
 
 
 class Order(NamedTuple):
@@ -180,13 +179,13 @@ class GrpcTrader(Trader):
         self.blotter.void_fills(lambda row, seq: fork.voids(seq, row.trade_id))
         self._next_seq = fork.resume_seq
 
-    async def _ask(self, call: Callable[[AsyncClient], Awaitable[T]]) -> T:
+    async def _ask[T](self, call: Callable[[AsyncClient], Awaitable[T]]) -> T:
         """Call again if a restore has replaced the client meanwhile."""
         while True:
             client = self._venue.home.client(self.member)
             try:
                 return await call(client)
-            except (ClientError, RuntimeError):  # the latter if it is closed between two steps
+            except ClientError, RuntimeError:  # the latter if it is closed between two steps
                 if client is self._venue.home.client(self.member):
                     raise
 

@@ -6,14 +6,12 @@ import asyncio
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
-from typing import TypeVar
 
 from chaos.faults.fault import ExpectationFailed
 from exchange.client import OutcomeUnknownError, UnavailableError
 
 PATIENCE_S = 180.0
 LOOK_S, RETRY_S = 0.25, 0.1
-T = TypeVar("T")
 Obstacles = Callable[[], Awaitable[Sequence[str]]]
 
 
@@ -36,7 +34,7 @@ async def until(what: str, look: Obstacles) -> None:
         raise ExpectationFailed(f"waited {PATIENCE_S:g} s until {what}: {'; '.join(found)}")
 
 
-async def answer(what: str, ask: Callable[[], Awaitable[T]]) -> T:
+async def answer[T](what: str, ask: Callable[[], Awaitable[T]]) -> T:
     """Ask again while a service is down or behind. Raises Broken."""
     answers: list[T] = []
 

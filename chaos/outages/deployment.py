@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Coroutine
 from contextlib import AsyncExitStack
-from typing import Any, TypeVar
+from typing import Any
 
 from chaos.outages.requests import HOME, SECOND, SERVED_BY
 from chaos.outages.schedule import OUTAGE_VERBS, Step
@@ -17,7 +17,6 @@ from exchange.model.store.namespaces import CLEARING_PROGRESS
 from exchange.model.venue.editions import NEWEST_EDITION, edition_under
 from exchange.rpc.catalogue import request_for, rpc_of
 
-T = TypeVar("T")
 COURIER = "shards"
 SERVICES = ("clearing", "funding", COURIER)
 POLL_S = 0.05
@@ -95,7 +94,7 @@ class Deployment:
         while await self._is_clearing_busy() or await self._is_courier_busy():  # noqa: ASYNC110 - remote state
             await asyncio.sleep(POLL_S)
 
-    async def while_up(self, service: str, call: Coroutine[Any, Any, T]) -> T:
+    async def while_up[T](self, service: str, call: Coroutine[Any, Any, T]) -> T:
         """The result of a call to a service. Raises Interrupted if that goes down first."""
         answer = asyncio.create_task(call)
         down = asyncio.create_task(self.services[service].down.wait())

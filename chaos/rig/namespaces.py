@@ -197,7 +197,7 @@ def has_netem() -> bool:
     try:
         netem = "tc", "qdisc", "add", "dev", "lo", "root", "netem", "delay", "1ms"
         _run(["nsenter", f"--net={NAMED / probe}", *netem])
-    except (NamespaceError, OSError):
+    except NamespaceError, OSError:
         return False
     finally:
         _ip(f"netns del {probe}")

@@ -242,7 +242,7 @@ def write(path: Path, kind: str, content: Mapping[str, Any]) -> None:
     """Put what a run of `kind` found into the file, beside what other kinds found."""
     try:
         before = json.loads(path.read_text("utf-8"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         before = {}  # A missing or foreign report is replaced.
     known = before.get("runs") if isinstance(before, dict) else None
     runs = {**known, kind: content} if isinstance(known, dict) else {kind: content}

@@ -44,7 +44,7 @@ def main(arguments: list[str] | None = None) -> int:
     healed: list[int] = []
     failed: list[Outcome] = []
     run = partial(run_named, options.mutant or "", native=options.native)
-    with multiprocessing.Pool(min(options.jobs, count)) as pool:
+    with multiprocessing.get_context("fork").Pool(min(options.jobs, count)) as pool:
         for outcome in pool.imap_unordered(run, seeds):
             faults.update(outcome.faults)
             figures.update(outcome.figures)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from cli.certify.packet_decoders import Kind, ObservedPacket
 from cli.certify.proxy import CertificationProxy
@@ -14,8 +14,6 @@ from exchange.client import AsyncClient
 from exchange.model.enums import Side
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.units import PRICE_DECIMALS
-
-T = TypeVar("T")
 
 MEMBER, COUNTERPARTY = "alice", "bob"
 SYMBOL = "ABC"
@@ -72,7 +70,7 @@ class Examiner:
             await _pause(deadline, what, timeout_s)
         return found
 
-    async def until(self, look: Callable[[], Awaitable[T | None]], what: str) -> T:
+    async def until[T](self, look: Callable[[], Awaitable[T | None]], what: str) -> T:
         """Poll `look` until it gives a result. Raises Failed at the timeout."""
         deadline = time.monotonic() + self.timeout_s
         while not (found := await look()):

@@ -57,7 +57,7 @@ def _has_tables(key: str, url: str) -> bool:
     try:
         with psycopg.connect(postgres.libpq_url(url), connect_timeout=CONNECT_S) as connection:
             return connection.execute(_HAS_TABLES).fetchone() == (True,)
-    except (psycopg.ProgrammingError, ValueError):  # their texts may quote the password
+    except psycopg.ProgrammingError, ValueError:  # their texts may quote the password
         raise OperatorFault(f"{key} must be a URL such as postgresql://USER@HOST/NAME") from None
     except psycopg.Error as error:
         reason = str(error).partition("\n")[0]

@@ -89,7 +89,7 @@ class RemoteHost:
     def install_software(self, wheel: Path | None) -> None:
         """Add Debian's packages and the wheel's release. Nothing that runs is affected."""
         packages = [package for part in self.parts for package in part.packages]
-        steps = [["install_packages", "ca-certificates", "python3-venv", *packages]]
+        steps = [["install_packages", "ca-certificates", *packages]]
         if wheel:
             target = f"{WHEELS}/{wheel.name}"
             self._ssh(f"mkdir -p {WHEELS} && cat >{quote(target)}", wheel.read_bytes())

@@ -70,7 +70,7 @@ async def examine(
 async def _run(findings: AsyncIterator[Finding]) -> list[Finding] | ClientError:
     try:
         return [one async for one in findings]
-    except (AuthenticationError, PermissionDeniedError):
+    except AuthenticationError, PermissionDeniedError:
         raise
     except ClientError as error:
         return error

@@ -108,7 +108,7 @@ class LazyGroup(click.Group):
 
             guesses = importlib.import_module(self._guesses).GUESSES if self._guesses else {}
             raise with_suggestions(error, ctx, ctx.meta[TYPED], guesses) from None
-        except (KeyboardInterrupt, click.Abort):
+        except KeyboardInterrupt, click.Abort:
             click.echo(err=True)
             sys.exit(exit_codes.INTERRUPTED)
         except OperatorFault as error:

@@ -80,6 +80,6 @@ async def _may_ask_scripts(client: AsyncClient) -> bool:
     try:
         async with asyncio.timeout(PREVIEW_S):
             answer = await client.get_edition()
-    except (ClientError, TimeoutError):
+    except ClientError, TimeoutError:
         return True  # the preview names the edition too, and needs no home shard
     return _protects_prices(answer.edition)

@@ -12,7 +12,7 @@ import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 
 import click
 
@@ -43,8 +43,7 @@ class CancelResponse(Protocol):
         """Whether the command was known already."""
 
 
-Row = TypeVar("Row", bound="Message")
-Columns = Mapping[str, Callable[[Row], object]]
+type Columns[Row: Message] = Mapping[str, Callable[[Row], object]]
 """Heading -> what stands in the column."""
 
 
@@ -65,7 +64,7 @@ class Output:
         """Print a line beside a table; it goes to stderr if a program reads stdout."""
         click.echo(printable(line), err=self.form != TABLE)
 
-    def rows(self, name: str, rows: Sequence[Row], columns: Columns[Row]) -> None:
+    def rows[Row: "Message"](self, name: str, rows: Sequence[Row], columns: Columns[Row]) -> None:
         """Print a list of messages; `name` is the key of the list in JSON."""
         if self.is_table:
             self.table(list(columns), [[cell(row) for cell in columns.values()] for row in rows])

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -11,12 +11,11 @@ if TYPE_CHECKING:
     from exchange.client import AsyncClient
     from exchange.client.messages import Message
 
-M = TypeVar("M", bound="Message")
 
 clear_option = click.option("--clear", is_flag=True, help="Remove the current values first.")
 
 
-def changed(current: M, options: Mapping[str, Any], *, clear: bool = False) -> M:
+def changed[M: "Message"](current: M, options: Mapping[str, Any], *, clear: bool = False) -> M:
     """A copy of a message with the options that were given. Raises UsageError if none was."""
     given = {name: value for name, value in options.items() if value is not None}
     if not (given or clear):

@@ -5,14 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from datetime import UTC, date, tzinfo
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import click
 
-T = TypeVar("T")
 
-
-class _Parsed(click.ParamType[T]):
+class _Parsed[T](click.ParamType[T]):
     """A click parameter type for a time or duration, parsed by `exchange.schedule.moments`.
 
     That module is imported on use.

@@ -11,7 +11,7 @@ import sys
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import cached_property, wraps
-from typing import TYPE_CHECKING, Any, Concatenate, NoReturn, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, NoReturn
 
 import click
 from click.core import ParameterSource
@@ -26,8 +26,6 @@ from cli.framework.units import DISPLAY, RAW, UnitsOption
 if TYPE_CHECKING:
     from exchange.client import AsyncClient, ClientError
 
-P = ParamSpec("P")
-R = TypeVar("R")
 FLAGS = "exctl.flags"
 ENVIRONMENT = "exctl.environment"
 NEGATIVE = re.compile(r"-[0-9.]+")
@@ -97,7 +95,9 @@ class App:
         name, self.connection = self.connection.shard, replace(self.connection, shard=None)
         return name or ""
 
-    def run(self, work: Callable[[AsyncClient], Awaitable[R]], *, member: str | None = None) -> R:
+    def run[R](
+        self, work: Callable[[AsyncClient], Awaitable[R]], *, member: str | None = None
+    ) -> R:
         """Run `work` with a client. An error ends the command with its exit code."""
         from exchange.client import ClientError
 
@@ -132,7 +132,7 @@ class App:
 
         return self.run(lambda client: client.rows(request_for(rpc, **fields)), member=caller)
 
-    def drive(self, work: Callable[[], Awaitable[R]]) -> R:
+    def drive[R](self, work: Callable[[], Awaitable[R]]) -> R:
         """Run `work`, which needs no client. An error ends the command with its exit code."""
         from exchange.client import ClientError
 
@@ -246,7 +246,7 @@ class Verb(click.Command):
             raise click.UsageError(text, ctx) from error
 
 
-def with_app(function: Callable[Concatenate[App, P], R]) -> Callable[P, R]:
+def with_app[**P, R](function: Callable[Concatenate[App, P], R]) -> Callable[P, R]:
     """Give the function the App of the running command as its first argument.
 
     A ValueError, of a number, side or name that the client refuses, becomes a UsageError.

@@ -58,7 +58,7 @@ def read_endpoint(data: Path) -> RunningExchange | None:
     try:
         fields = json.loads((data / ENDPOINT_FILE).read_text("utf-8"))
         return RunningExchange(int(fields["pid"]), str(fields["endpoint"]))
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None  # The file is absent, or another program wrote it.
 
 
@@ -67,7 +67,7 @@ def home_endpoint(data: Path) -> str:
     try:
         endpoints_by_shard = json.loads((data / ENDPOINT_FILE).read_bytes())["shards"]
         return str(next(iter(endpoints_by_shard.values())))
-    except (OSError, ValueError, KeyError):
+    except OSError, ValueError, KeyError:
         return ""
 
 

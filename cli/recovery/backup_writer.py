@@ -5,7 +5,6 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import TypeVar
 
 from exchange import __version__
 from exchange.client import ClientError
@@ -27,14 +26,12 @@ from exchange.services.backup.stores import DATABASE, DUMP, HANDED_OVER, LEFT_OU
 from storage.encryption.cipher import Cipher
 from storage.encryption.master_key import master_key
 
-T = TypeVar("T")
-
 
 class _Unreadable(Exception):
     """A store that is being backed up cannot be read, as opposed to the backup's own disk."""
 
 
-def _from_source(parts: Iterable[T]) -> Iterator[T]:
+def _from_source[T](parts: Iterable[T]) -> Iterator[T]:
     try:
         yield from parts
     except (OSError, sqlite3.Error, ClientError, BackupError) as error:

@@ -113,7 +113,7 @@ def sweep_text(runs: Sequence[Results]) -> str:
     rows = [[*runs[0].swept, *names]]
     rows += [[*map(str, x.swept.values()), *map(dict(figures(x)).__getitem__, names)] for x in runs]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    lines = ["  ".join(map(str.rjust, row, widths)) for row in rows]
+    lines = ["  ".join(map(str.rjust, row, widths, strict=False)) for row in rows]
     shown = {"terms", "assumed", "edition", "rules", "note", "warning"}
     below = (f"{k}: {v}" for one in runs for k, v in figures(one) if k in shown)
     return "\n".join([*lines, *dict.fromkeys(below)])

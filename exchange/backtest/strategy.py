@@ -117,7 +117,7 @@ def _assigned_names(kind: type) -> set[str]:
     for code in (x.__code__ for x in vars(kind).values() if isinstance(x, FunctionType)):
         steps = (step for step in dis.get_instructions(code) if step.opname != "EXTENDED_ARG")
         for load, store in pairwise(steps):
-            # From Python 3.13 on, one instruction may load two variables.
+            # One instruction may load two variables.
             target = (
                 load.argval[-1] if isinstance(load.argval, tuple) and load.argval else load.argval
             )

@@ -9,7 +9,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable, Coroutine, Iterable, Sequence
 from functools import wraps
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar, cast
+from typing import Any, Concatenate, Self, cast
 
 from exchange.api.v1.order_service_pb2 import CommandResult
 from exchange.client.aio import AsyncClient
@@ -22,11 +22,8 @@ from exchange.client.orders.session import OrderSession
 from exchange.client.transport.caller import TIMEOUT_S, UnitsName
 from exchange.client.transport.endpoints import Tls
 
-P = ParamSpec("P")
-R = TypeVar("R")
 
-
-def _direct(
+def _direct[**P, R](
     method: Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, R]],
 ) -> Callable[Concatenate[Client, P], R]:
     @wraps(method)

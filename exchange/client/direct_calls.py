@@ -11,7 +11,7 @@ import math
 import threading
 import time
 from collections.abc import Coroutine
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import grpc
 
@@ -27,8 +27,6 @@ from exchange.client.transport.route import NodeConnection
 from exchange.model.store.shards import STALE_DIRECTORY
 from exchange.rpc.catalogue import rpc_of, stub_class
 
-R = TypeVar("R")
-
 _SINGLE_ORDER_ROUTERS = frozenset({"submit", "change"})
 _READY = grpc.ChannelConnectivity.READY.value[0]
 
@@ -39,7 +37,7 @@ REFUSED_S = 5.0
 """How long orders stay unary after a node refuses the stream, as older releases do."""
 
 
-def result_of(call: Coroutine[Any, Any, R]) -> R:
+def result_of[R](call: Coroutine[Any, Any, R]) -> R:
     """Run a method of `DirectCalls`, which blocks where it would suspend."""
     try:
         call.send(None)

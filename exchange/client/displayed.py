@@ -234,7 +234,7 @@ def restated(shown: Any, document: Any) -> Any:
     if isinstance(shown, Displayed):
         return {name: restated(getattr(shown, name), one) for name, one in document.items()}
     if isinstance(shown, list):
-        return list(map(restated, shown, document))
+        return list(map(restated, shown, document, strict=False))
     if shown is None:
         return None
     return f"{shown:f}" if isinstance(shown, Decimal) else document

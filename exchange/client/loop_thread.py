@@ -8,17 +8,12 @@ import threading
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from concurrent.futures import Future, wait
 from functools import wraps
-from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Self
 
 from exchange.cancellation import end_other_tasks
 from exchange.client.aio import AsyncClient
 from exchange.client.transport.endpoints import AFTER_FORK
 from exchange.client.transport.streams import ResumingStream
-
-P = ParamSpec("P")
-R = TypeVar("R")
-Item = TypeVar("Item")
-
 
 END_S = 1.0
 """Grace period for other threads' calls to finish after the client closes."""
@@ -41,7 +36,7 @@ class LoopThread:
         """Whether new calls are rejected, after `stop` or in a forked child."""
         return self._is_ending or self._pid != os.getpid()
 
-    def run(self, awaitable: Awaitable[R]) -> R:
+    def run[R](self, awaitable: Awaitable[R]) -> R:
         """Block for an awaitable's result. Ctrl-C cancels it; raises RuntimeError if `is_over`."""
         future = self._begin(awaitable)
         if future is None:
@@ -66,7 +61,7 @@ class LoopThread:
         self._thread.join()
         self.loop.close()
 
-    def _begin(self, awaitable: Awaitable[R], *, is_last: bool = False) -> Future[R] | None:
+    def _begin[R](self, awaitable: Awaitable[R], *, is_last: bool = False) -> Future[R] | None:
         if not self.is_over:  # asked before the lock, which may be held for ever after a fork
             with self._lock:
                 if not self._is_ending:
@@ -84,7 +79,7 @@ async def _nothing() -> None:
     """Default shutdown hook, which does nothing."""
 
 
-async def _awaited(awaitable: Awaitable[R]) -> R:
+async def _awaited[R](awaitable: Awaitable[R]) -> R:
     return await awaitable
 
 
@@ -95,7 +90,7 @@ class LoopDriven:
     _client: AsyncClient
 
 
-def blocking(
+def blocking[**P, R](
     method: Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, R]],
 ) -> Callable[Concatenate[LoopDriven, P], R]:
     """The blocking form of a coroutine method."""
@@ -108,7 +103,7 @@ def blocking(
     return call
 
 
-class BlockingStream(Generic[Item]):
+class BlockingStream[Item]:
     """Blocking iterator over a stream; as a context manager it closes the stream on exit."""
 
     def __init__(self, thread: LoopThread, stream: ResumingStream[Item]) -> None:
@@ -143,7 +138,7 @@ class BlockingStream(Generic[Item]):
                 raise
 
 
-def streaming(
+def streaming[**P, Item](
     method: Callable[Concatenate[AsyncClient, P], ResumingStream[Item]],
 ) -> Callable[Concatenate[LoopDriven, P], BlockingStream[Item]]:
     """The blocking form of a method that returns a stream."""

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
-from typing import Annotated, Literal, TypeVar
+from typing import Annotated, Literal
 
 import msgspec
 
@@ -43,7 +43,6 @@ BACKDATE_VARIABLE = "LOCKSTEP_DEMO_LAG_FILE"
 """Set by `exchange up --demo` for the nodes of a new exchange; see `BackdatedClock`."""
 
 Positive = Annotated[int, msgspec.Meta(ge=1)]
-Part = TypeVar("Part", bound=msgspec.Struct)
 
 
 class AuthConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -376,7 +375,7 @@ def load_config(path: Path) -> NodeConfig:
 def _from_beside(directory: Path, config: NodeConfig) -> NodeConfig:
     """Resolve a configuration's relative paths from `directory`. An empty path stays empty."""
 
-    def placed(part: Part, *names: str) -> Part:
+    def placed[Part: msgspec.Struct](part: Part, *names: str) -> Part:
         found = {name: getattr(part, name) for name in names}
         paths = {
             name: str(directory / Path(path).expanduser()) for name, path in found.items() if path

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from datetime import date, time
 from functools import cache
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec import inspect
@@ -18,12 +18,11 @@ from exchange.errors import OperatorFault
 from exchange.files.text import read_text
 from exchange.model.notation.spelling import choose, suggestion
 
-T = TypeVar("T")
 _type_info: Callable[[Any], inspect.Type] = cache(inspect.type_info)
 _PASTED = {"\u00a0": "a no-break space", "\u201c": "curly quotes", "```": "a code fence"}
 
 
-def load(path: Path | str, kind: type[T], *, parse_float: Callable[[str], Any] = float) -> T:
+def load[T](path: Path | str, kind: type[T], *, parse_float: Callable[[str], Any] = float) -> T:
     """Read a TOML or JSON file as `kind`. Raises OperatorFault naming the file."""
     text = read_text(path)
     try:
@@ -49,7 +48,7 @@ def parse(text: str, *, parse_float: Callable[[str], Any] = float) -> dict[str, 
         raise OperatorFault("is nested too deeply") from None
 
 
-def convert(table: Any, kind: type[T]) -> T:
+def convert[T](table: Any, kind: type[T]) -> T:
     """Check parsed values against `kind`. Raises OperatorFault.
 
     Unknown keys are refused. A `Literal` accepts any case and `-` for `_`, and a string accepts

@@ -31,7 +31,7 @@ from __future__ import annotations
 
 import struct
 from operator import itemgetter
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -55,14 +55,12 @@ LIST_MAX = 3_000
 
 STRING_MAX = {"id": CL_ORD_ID_MAX, "name": NAME_MAX, "text": TEXT_MAX, "blob": VALUE_BYTES_MAX}
 
-R = TypeVar("R", bound=msgspec.Struct)
-
 
 class CodecError(ValueError):
     """Bytes that are not a record, or a value that has no bytes; the message names the field."""
 
 
-class Layout(Generic[R]):
+class Layout[R: msgspec.Struct]:
     """The binary layout of one command, event or record class, which encodes and decodes it.
 
     Args:

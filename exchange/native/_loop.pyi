@@ -1,19 +1,19 @@
 # The classes of the native loop's extension. Each object is usable only after its `open`.
 # The header that is named at each class, under loop/, explains the methods.
-from typing import Any, TypeAlias
+from typing import Any
 
 SOURCES_ID: str
 
 # A log entry that the loop has drafted: its index, time, bytes, number of commands, number of
 # Python's submissions and, if it has submissions, its stage times.
-DraftRow: TypeAlias = tuple[int, int, bytes, int, int, tuple[int, ...]]
+type DraftRow = tuple[int, int, bytes, int, int, tuple[int, ...]]
 # An applied entry: its draft, event batch, events digest and rules version.
-AppliedRow: TypeAlias = tuple[DraftRow, bytes, bytes, int]
+type AppliedRow = tuple[DraftRow, bytes, bytes, int]
 # An OUCH session that is back in Python: the position in the page of the first entry that Python
 # reports to it, its id, and the number of its commands in that entry.
-ReturnedRow: TypeAlias = tuple[int, int, int]
+type ReturnedRow = tuple[int, int, int]
 # The content of the ring.
-Page: TypeAlias = tuple[
+type Page = tuple[
     list[AppliedRow],
     list[ReturnedRow],
     list[tuple[int, int]],  # Each session's id, and the number of packets sent to it.
@@ -22,9 +22,9 @@ Page: TypeAlias = tuple[
 ]
 # A gateway's frame whose commands Python has to answer: the key of its permit, the position of
 # its first command in the entry, and its request numbers.
-PendingFrame: TypeAlias = tuple[int, int, list[int]]
+type PendingFrame = tuple[int, int, list[int]]
 # A gateway's frame that the loop has not taken: its size, kind, lane, number and content.
-PassedFrame: TypeAlias = tuple[int, int, int, int, bytes]
+type PassedFrame = tuple[int, int, int, int, bytes]
 
 # Sets the calling thread's time slice, and returns the previous one (io/system.hpp).
 def set_time_slice(slice_ns: int, /) -> int: ...

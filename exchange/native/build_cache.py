@@ -46,7 +46,7 @@ class BuildCache:
         entry = self._folder / f"{key}{_SUFFIX}"
         try:
             content = entry.read_bytes()
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return None
         except OSError as error:
             self._report(f"ignoring the unreadable cache entry {entry}: {error.strerror}")

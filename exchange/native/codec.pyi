@@ -1,17 +1,14 @@
 from collections.abc import Callable, Iterable, Sequence
-from typing import TypeVar
-
-_Receiver = TypeVar("_Receiver")
 
 def ouch_orders(
     data: bytes | bytearray, limit: int, prefix: str, template: Callable[[bytes], bytes], /
 ) -> tuple[int, bytes, int]: ...
-def ouch_fanout(
+def ouch_fanout[Receiver](
     batch: bytes,
-    logins: dict[bytes, list[tuple[int, Callable[[bytes], bytes], _Receiver]]],
+    logins: dict[bytes, list[tuple[int, Callable[[bytes], bytes], Receiver]]],
     cancel_codes: bytes,
     /,
-) -> list[tuple[_Receiver, bytes | None, int]]: ...
+) -> list[tuple[Receiver, bytes | None, int]]: ...
 def ouch_reports(
     batch: bytes,
     member_id: int,

@@ -1,12 +1,11 @@
 from collections.abc import Container
-from typing import TypeAlias
 
-_Tally: TypeAlias = tuple[int, int, int, int, int, list[tuple[int, int]]]
-_Money: TypeAlias = list[tuple[int, str, int]]
-_Booked: TypeAlias = tuple[int, int, bytes, list[tuple[int, int, int, int]], _Money, _Money]
-_Concerned: TypeAlias = tuple[list[int], list[tuple[int, int, int]], list[int]]
-_Overview: TypeAlias = tuple[bytes, _Tally, _Concerned, _Booked | None]
-_Level: TypeAlias = tuple[int, int, int, int, int, int, int, bool]
+type _Tally = tuple[int, int, int, int, int, list[tuple[int, int]]]
+type _Money = list[tuple[int, str, int]]
+type _Booked = tuple[int, int, bytes, list[tuple[int, int, int, int]], _Money, _Money]
+type _Concerned = tuple[list[int], list[tuple[int, int, int]], list[int]]
+type _Overview = tuple[bytes, _Tally, _Concerned, _Booked | None]
+type _Level = tuple[int, int, int, int, int, int, int, bool]
 
 def kinds(raw: bytes, /) -> bytes | None: ...
 def overview(raw: bytes, /) -> _Overview | None: ...

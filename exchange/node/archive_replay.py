@@ -60,7 +60,7 @@ class ArchiveReplays:
 
     async def pages(
         self, request: pb.SubscribeEventsRequest
-    ) -> AsyncGenerator[pb.SubscribeEventsResponse, None]:
+    ) -> AsyncGenerator[pb.SubscribeEventsResponse]:
         """The archived events after a position, at the reader's pace. Raises ClientFault."""
         if self._only_place and not await asyncio.to_thread(archived, self._only_place):
             # On a busy machine, a process takes seconds to start and find the same.

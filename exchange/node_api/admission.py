@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing
-from typing import Any, TypeAlias
+from typing import Any
 
 import grpc
 from google.protobuf.message import DecodeError
@@ -32,7 +32,7 @@ another node leads."""
 MESSAGE_S = 3.0
 """Within which the message of a stranger's call must be there; a part of it takes memory."""
 
-Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"  # generic for type checkers only
+type Handler = grpc.RpcMethodHandler[Any, Any]
 
 
 class AdmissionInterceptor(aio.ServerInterceptor):

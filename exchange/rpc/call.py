@@ -32,7 +32,7 @@ class NestedCalls(Protocol):
     async def unary(self, rpc: str, request: Any, call: Call) -> Any:
         """The response of an RPC, with its policies."""
 
-    def stream(self, rpc: str, request: bytes, call: Call) -> AsyncGenerator[bytes, None]:
+    def stream(self, rpc: str, request: bytes, call: Call) -> AsyncGenerator[bytes]:
         """The serialized messages of a server stream, with its policies."""
 
     def status(self, error: Exception) -> ErrorStatus:

@@ -228,7 +228,7 @@ class Dispatcher:
         call: Call,
         caller: CallerUsage,
         raw: bytes,
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         request = self._decode(rpc, raw)
         with caller.reads(f"{rpc.name} {getattr(request, 'symbol', '')}".strip()):
             messages = behaviour(request, call)
@@ -398,7 +398,7 @@ class _Nested:
             async with asyncio.timeout(self._dispatcher._deadline_s_max):
                 return await behaviour(decoded, call)
 
-    async def stream(self, rpc: str, request: bytes, call: Call) -> AsyncGenerator[bytes, None]:
+    async def stream(self, rpc: str, request: bytes, call: Call) -> AsyncGenerator[bytes]:
         bound, kind, behaviour = self._dispatcher._bound[rpc]
         if kind != "server_stream":
             raise invalid("stream_rpc", f"{rpc} is not a server stream")

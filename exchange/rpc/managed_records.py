@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Callable, Iterator
 from itertools import islice
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 import msgspec
 
@@ -20,8 +20,6 @@ from exchange.rpc.translate.page_token import page_size
 SCAN_MAX = 2000
 """Records examined for one page, so that a narrow filter cannot hold up the event loop."""
 
-Row = TypeVar("Row")
-
 
 class Paged(Protocol):
     """Any list request with a page size and a page token."""
@@ -30,7 +28,7 @@ class Paged(Protocol):
     page_token: str
 
 
-async def record_page(
+async def record_page[Row](
     core: Core, namespace: str, request: Paged, row: Callable[[str], Row | None], **fields: str
 ) -> tuple[list[Row], str]:
     """One page of the rows made from a namespace's keys, and the next page token.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 
 from exchange.engine.capture import Captured
 from exchange.engine.port import Engine
@@ -15,8 +15,6 @@ from exchange.feeds.statistics import Statistics
 from exchange.ledger.ledger import Ledger
 from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.sequencer.latency import Latencies
-
-T = TypeVar("T")
 
 
 class NodeStatus(NamedTuple):
@@ -166,7 +164,7 @@ class StatusCore(Protocol):
     def first_seq(self) -> int:
         """Oldest event sequence number that is kept here; 0 before the first."""
 
-    async def query(self, read: Callable[[Engine], T]) -> T:
+    async def query[T](self, read: Callable[[Engine], T]) -> T:
         """Run `read` on the engine between two entries, off the event loop thread."""
 
     def resumed_ns(self) -> int:

@@ -9,15 +9,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Awaitable
 from contextlib import suppress
-from typing import Generic, Self, TypeVar
-
-Message = TypeVar("Message")
+from typing import Self
 
 HEAR_S = 1.0
 """For the first message of a stream that is refused."""
 
 
-class RequestStream(Generic[Message]):
+class RequestStream[Message]:
     """Iterates over a gRPC client stream, so that a refusal reaches the client with its reason."""
 
     def __init__(self, messages: AsyncIterator[Message]) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
-from typing import Any, TypeAlias, cast
+from typing import Any, cast
 
 from grpc import aio
 from grpc._cython.cygrpc import (  # type: ignore[import-not-found]
@@ -24,7 +24,7 @@ from grpc.aio import _server
 UNKNOWN_METHOD = ""
 NO_METHODS = _MethodResolver([], {})
 
-Options: TypeAlias = Sequence[tuple[str, int]]
+type Options = Sequence[tuple[str, int]]
 
 
 class _Calls(AioServer):  # type: ignore[misc]  # the stubs do not know it

@@ -11,7 +11,6 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
-from typing import TypeVar
 
 import msgspec
 
@@ -22,7 +21,6 @@ from exchange.model.wire.codec import BatchStatus
 from exchange.sequencer.ports import ReplicatedLog
 from exchange.sequencer.sequencer import Draft
 
-T = TypeVar("T")
 NativeApply = Callable[[tuple[bytes, ...]], list[tuple[bytes, bytes, int]]]
 
 UNDELIVERED_ENTRIES = 4096
@@ -80,7 +78,7 @@ class Applier:
         self._undelivered = 0
         self._undelivered_bytes = 0
 
-    def query(self, read: Callable[[Engine], T]) -> T:
+    def query[T](self, read: Callable[[Engine], T]) -> T:
         """Run `read` between two entries."""
         with self._engine_lock:
             return read(self._engine)

@@ -21,7 +21,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from exchange.engine.port import Engine
 from exchange.errors import ExchangeError, NotServing
@@ -33,8 +33,6 @@ from exchange.sequencer.sequencer import Draft, Sequencer
 from exchange.sequencer.submission import Submission
 from exchange.sequencer.workers import WorkerPool
 from exchange.sequencer.writer import EntryWriter
-
-T = TypeVar("T")
 
 WORKERS = 2
 """One that writes and one that applies."""
@@ -163,7 +161,7 @@ class Committer:
         """Commands admitted and not yet delivered."""
         return self._sequencer.pending_commands
 
-    def query(self, read: Callable[[Engine], T]) -> T:
+    def query[T](self, read: Callable[[Engine], T]) -> T:
         """Run `read` between two entries; any thread but the committer's."""
         return self._applier.query(read)
 

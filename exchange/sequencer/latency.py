@@ -55,7 +55,7 @@ class Histogram:
 
     def merge(self, counts: list[int], sum_ns: int, min_ns: int, max_ns: int) -> None:
         """Add a histogram of the native loop."""
-        self.counts = list(map(add, self.counts, counts))
+        self.counts = list(map(add, self.counts, counts, strict=False))
         self.sum_ns += sum_ns
         self.min_ns = min(self.min_ns, min_ns)
         self.max_ns = max(self.max_ns, max_ns)

@@ -9,7 +9,7 @@ from decimal import Decimal
 from enum import IntEnum, IntFlag
 from inspect import Parameter, signature
 from numbers import Integral
-from typing import Any, TypeVar
+from typing import Any
 
 from exchange.model.enums import OrderFlag, Side, TimeInForce
 from exchange.model.notation.decimals import (
@@ -23,7 +23,6 @@ from exchange.model.units import CASH_DECIMALS, CL_ORD_ID_MAX, NS_PER_S
 
 Number = int | float | str | Decimal
 Duration = int | str | timedelta
-F = TypeVar("F", bound=Callable[..., Any])
 
 MEMO_MAX = 65_536
 _DURATION = re.compile(r"\+?\s*([0-9.]+)\s*(ns|us|ms|s|m|min|h|d)")
@@ -133,7 +132,7 @@ def check_names(what: str, given: Iterable[str], known: Iterable[str]) -> None:
             raise ValueError(f"{name}: no such {what}{hint}")
 
 
-def keywords(options: type) -> Callable[[F], F]:
+def keywords[F: Callable[..., Any]](options: type) -> Callable[[F], F]:
     """Show a TypedDict's keys as parameters in `help` and notebooks, at no cost to a call."""
 
     def decorate(method: F) -> F:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from decimal import Decimal
 from functools import cache
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -22,7 +22,6 @@ from exchange.sim import native
 from exchange.sim.directory import SimDirectory
 
 Quantity = int | Decimal
-Row = TypeVar("Row")
 
 CASH = PriceScale(CASH_DECIMALS)
 SIDE_NAMES = ("", "buy", "sell")
@@ -77,7 +76,7 @@ class QueuedOrder(NamedTuple):
     order_id: int
 
 
-class Book(NamedTuple, Generic[Row]):
+class Book[Row](NamedTuple):
     """An order book: bids and asks, best first."""
 
     bids: list[Row]

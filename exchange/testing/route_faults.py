@@ -113,7 +113,7 @@ def call_in(message: str | bytes) -> tuple[object, str]:
     """The id and the method of a WebSocket API request. The method is "" if it has none."""
     try:
         found = json.loads(message)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None, ""  # the gateway answers that
     return (
         (found.get("id"), str(found.get("method", ""))) if isinstance(found, dict) else (None, "")

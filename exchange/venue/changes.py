@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Collection, Hashable, Mapping
 from dataclasses import dataclass, field
 from enum import IntEnum, auto
-from typing import Any, TypeVar
+from typing import Any
 
 from exchange.client import AsyncClient
 from exchange.client.messages import Message
@@ -18,7 +18,6 @@ from exchange.venue.fields import UNSCALED, FieldError, Scale, Values, differenc
 from exchange.venue.listing_values import ListingValues
 from exchange.venue.state import LiveSettings
 
-M = TypeVar("M", bound=Message)
 Send = Callable[[], Awaitable[object]]
 REASON = "venue file"
 
@@ -83,7 +82,7 @@ class VenuePlan:
         """Add something new."""
         self.items.append(PlannedChange(stage, kind, name, None, values, send))
 
-    def update(
+    def update[M: Message](
         self, kind: str, name: str, old: M, new: M, send: Send, *, scale: Scale = UNSCALED
     ) -> None:
         """Change a setting, if it differs."""
@@ -110,7 +109,7 @@ class VenuePlan:
         self._seen.add(what)
 
 
-def merged(
+def merged[M: Message](
     old: M, values: Mapping[str, Any], scale: Scale = UNSCALED, *, others: Collection[str] = ()
 ) -> M:
     """A copy of a message with the file's values on top. Raises FieldError."""

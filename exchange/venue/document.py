@@ -192,7 +192,7 @@ def read_instruments(
             cell = _with_iso_date(text, order) if name in times else text
             try:
                 value = json.loads(cell, parse_float=Decimal) if columns[name] == "list" else cell
-            except (ValueError, RecursionError):
+            except ValueError, RecursionError:
                 source.errors.append(f"row {row.number}, column {name}: must be a JSON list")
             else:
                 (entry.setdefault(outer, {}) if outer else entry)[key] = value

@@ -85,5 +85,5 @@ def _check_svg(content: bytes) -> None:
     parser.ProcessingInstructionHandler = lambda *_: refuse("a processing instruction")
     try:
         parser.ParseFile(io.BytesIO(content))
-    except (expat.ExpatError, LookupError):
+    except expat.ExpatError, LookupError:
         raise ValueError(_NO_IMAGE) from None

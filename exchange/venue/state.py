@@ -8,7 +8,6 @@ from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field
 from datetime import UTC
 from decimal import Decimal
-from typing import TypeVar
 
 import msgspec
 
@@ -31,8 +30,6 @@ from exchange.schedule.timeline import Sessions
 from exchange.venue.document import Schedule, Venue
 from exchange.venue.fields import Scale, Values, differences, dump, plain
 from exchange.venue.listing_values import as_exported
-
-T = TypeVar("T")
 
 CALLS_AT_ONCE = 48
 NEWER_FEES = {
@@ -99,7 +96,7 @@ class LiveSettings:
         return self.overrides.get(key, default_of(self.edition, key))
 
 
-async def for_each(items: Iterable[T], work: Callable[[T], Awaitable[object]]) -> None:
+async def for_each[T](items: Iterable[T], work: Callable[[T], Awaitable[object]]) -> None:
     """Run `work` on several items at a time. After an error, finish what began and raise it."""
     waiting, errors = iter(items), list[ClientError]()
 

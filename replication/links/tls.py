@@ -411,7 +411,7 @@ class TlsEndpoint:
         except Refused as refused:
             channel.send(pack_greeting(REFUSE, LinkRefusal(str(refused)[:1000])))
             self._linger(channel)
-        except (OSError, FrameError, ChannelClosed):
+        except OSError, FrameError, ChannelClosed:
             # An unauthenticated client, or a peer that gave up and records its own `problem`.
             pass
         finally:

@@ -101,7 +101,7 @@ class LogTail:
         # Every entry of the native path passes through here, so the loops run inside iterators.
         _, *totals = accumulate(map(len, entries), initial=self.total_bytes)
         indexes = count(self.last_index + 1)
-        self._recent.extend(map(TailEntry, indexes, digests, entries, totals))
+        self._recent.extend(map(TailEntry, indexes, digests, entries, totals, strict=False))
         self._recent_bytes += totals[-1] - self.total_bytes
         self.total_bytes = totals[-1]
         self.last_digest = digests[-1]

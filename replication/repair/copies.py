@@ -95,7 +95,7 @@ def answer(
             if want.chunk:
                 return RepairReply([], chunk=snapshots.read_chunk(*want.chunk))
             return RepairReply([], leads, [encode_manifest(info) for info in snapshots.list()])
-        except (CorruptionError, EntryNotFoundError):
+        except CorruptionError, EntryNotFoundError:
             return RepairReply([])
     records, size = [], 0
     for index in want.indexes:

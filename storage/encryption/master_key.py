@@ -114,7 +114,7 @@ class TokenKey:
             master = session.get_key(key_type=pkcs11.KeyType.AES, label=self._uri["object"])
             try:
                 return bytes(master.decrypt(body, **_gcm(pkcs11, nonce)))
-            except (pkcs11.EncryptedDataInvalid, pkcs11.GeneralError):  # tokens differ
+            except pkcs11.EncryptedDataInvalid, pkcs11.GeneralError:  # tokens differ
                 return None
 
     @contextmanager

@@ -29,6 +29,6 @@ def read_meta_copy(directory: Path) -> dict[str, bytes] | None:
     path = directory / COPY_FILE
     try:
         body = unseal(meta.DATABASE, b"", path.read_bytes(), file=str(path), name="")
-    except (FileNotFoundError, CorruptionError):
+    except FileNotFoundError, CorruptionError:
         return None
     return msgspec.msgpack.decode(body, type=dict[str, bytes])

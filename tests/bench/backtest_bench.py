@@ -79,7 +79,10 @@ def main():
     print(f"lockstep: {best_of(lambda: run(args.file)):.3f} s")
     if args.peers:
         theirs = peer(args.peers, "hftbacktest", args.file)
-        print("orders:", dict(Counter(map(difference, run(args.file), theirs.pop("orders")))))
+        print(
+            "orders:",
+            dict(Counter(map(difference, run(args.file), theirs.pop("orders"), strict=False))),
+        )
         print("hftbacktest:", theirs)
         print("nautilus_trader:", peer(args.peers, "nautilus", args.file))
     for count in (300_000, 3_000_000) if args.memory else ():

@@ -56,7 +56,7 @@ async def lags_ms(maker, seconds):
                     seen[name] = arrived
 
     async with asyncio.timeout(60 + 10 * seconds):
-        await asyncio.gather(read(), *map(send, range(len(NAMES)), NAMES))
+        await asyncio.gather(read(), *map(send, range(len(NAMES)), NAMES, strict=True))
     return lags
 
 

@@ -50,7 +50,7 @@ def flagged(episode, seed):
 def episodes(name, seeds=3):
     module = importlib.import_module(f"tests.exchange.services.surveillance.episodes.{name}")
     bystanders = Counter()
-    with multiprocessing.Pool(2) as pool:
+    with multiprocessing.get_context("fork").Pool(2) as pool:
         for label, group in ("abuse", module.ABUSE), ("innocent", module.INNOCENT):
             total = 0
             for episode in group:
@@ -174,7 +174,7 @@ def scale(events=1_000_000):
     for count in events, 10 * events:
         with (
             tempfile.TemporaryDirectory() as folder,
-            multiprocessing.Pool(1, maxtasksperchild=1) as pool,
+            multiprocessing.get_context("fork").Pool(1, maxtasksperchild=1) as pool,
         ):
             pool.apply(_write_flow, (folder, count))
             print(f"{count:,} order events:", pool.apply(_timed_scan, (folder,)), flush=True)

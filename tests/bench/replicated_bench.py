@@ -80,7 +80,7 @@ def bench_replicated(report: Report, directory: Path, *, quick: bool) -> None:
     report.rate("replicated.n1000.alone.orders_per_s", one, note=f"one node, {FULL} in flight")
     report.rate("replicated.n1000.orders_per_s", four, note="cluster, in turns with it")
     for name, rates, window in (("share", full, FULL), ("share_few", few, FEW)):
-        share = statistics.median(map(truediv, rates[1], rates[0]))
+        share = statistics.median(map(truediv, rates[1], rates[0], strict=False))
         note = f"cluster over one node, turn by turn; Python client, {window} messages in flight"
         report.value(f"replicated.throughput_{name}", [share], "ratio", note=note)
     note = "the same of bytes made before: the client takes little of the machine"

@@ -21,7 +21,7 @@ def breaks_since(release):
     for name, released in recorded.items():
         try:
             definition = pkgutil.resolve_name(name)
-        except (ModuleNotFoundError, AttributeError):
+        except ModuleNotFoundError, AttributeError:
             continue  # test_modules.py checks which definitions may be missing
         reasons |= breaks(name, released, definition)
     return reasons

@@ -342,9 +342,8 @@ def relocate(data):
 
 
 def extract(archive, folder, containing=""):
-    """Unpack the files with this text in their names. Python has a filter only since 3.11.4."""
+    """Unpack the files with this text in their names."""
     with tarfile.open(archive) as file:
-        file.extraction_filter = getattr(tarfile, "data_filter", None)
         file.extractall(folder, [one for one in file if containing in one.name])  # noqa: S202
 
 

@@ -20,13 +20,18 @@ from string import Template
 from tests.conformance.judges import missing, program
 
 SUITE = "bookworm"
-PYTHON = "ca-certificates", "netbase", "tzdata", "python3-venv", "python-is-python3"
+PYTHON = "ca-certificates", "netbase", "tzdata"
 BASES = {
     "mambaorg/micromamba:2.3.2": (),
-    "python:3.11-slim-bookworm": PYTHON,
-    "python:3.11-bookworm": (*PYTHON, "python3-dev", "g++", "make", "libssl-dev"),
+    "python:3.14-slim-bookworm": PYTHON,
+    "python:3.14-bookworm": (*PYTHON, "g++", "make", "libssl-dev"),
 }
 """The Debian packages for what each image has beyond a minimal system."""
+INSTALL_PYTHON = (
+    "micromamba create -qy -p /usr/local/python --override-channels -c conda-forge python=3.14"
+    " && ln -s /usr/local/python/bin/python /usr/local/python/bin/python3.14 /usr/local/bin"
+)
+"""Debian 12 has no Python 3.14."""
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 PRIVATE = "nice", "unshare", "--mount", "--pid", "--ipc", "--fork", "--kill-child"
 TRUSTED = "/run/machine-ca.pem"
@@ -182,4 +187,12 @@ def _base(image, minimal, root, sources):
         install = f"apt-get install -y --no-install-recommends {packages}"
         line = f"apt-get update && {install} && rm -r /var/lib/apt/lists/*"
         stage.build(line, sources | {"DEBIAN_FRONTEND": "noninteractive"})
+    if image.startswith("python:"):
+        install_python(root)
     return stage
+
+
+def install_python(root):
+    """Give a Debian root the Python that the project needs."""
+    shutil.copy(program("micromamba"), root / "usr/bin")
+    Stage(root).build(INSTALL_PYTHON, _package_sources())

@@ -54,7 +54,7 @@ def pid_of(unit):
     try:
         pid = int((PIDS / unit).read_text())
         return 0 if Path(f"/proc/{pid}/stat").read_text().split()[2] == "Z" else pid
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return 0
 
 

@@ -89,7 +89,7 @@ def _wait_until_writable(s3, server, log):
                 client.create_bucket(Bucket=s3.bucket)
             client.put_object(Bucket=s3.bucket, Key="probe", Body=bytes(4096))
             client.delete_object(Bucket=s3.bucket, Key="probe")
-        except (BotoCoreError, ClientError):
+        except BotoCoreError, ClientError:
             time.sleep(0.2)
         else:
             return

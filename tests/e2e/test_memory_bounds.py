@@ -15,15 +15,12 @@ import time
 from collections.abc import AsyncIterator, Awaitable
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 
 from chaos.clients.bulk import MEMBERS, PROBE, set_up, trade_a_day
 from chaos.rig.cluster import Cluster
 from replication.links.port import QUEUE_BYTES_MAX
-
-T = TypeVar("T")
 
 DAY = 60_000
 FILLING_S, DAYS = 61.0, 3

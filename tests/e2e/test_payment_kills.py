@@ -24,7 +24,7 @@ async def insist(request):
     async def attempt():
         try:
             return await request()
-        except (UnavailableError, OutcomeUnknownError):
+        except UnavailableError, OutcomeUnknownError:
             return None
 
     return await eventually(attempt)

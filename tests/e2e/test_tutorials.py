@@ -73,7 +73,7 @@ def install_as_shown(folder: Path, page: str, *, leaving_out: str = "") -> Shell
     shell.run(shlex.join(["export", *(f"{name}={value}" for name, value in variables.items())]))
     commands = tutorial(page).split("```sh\n")[1].split("```")[0].splitlines()
     if "venv" not in commands[0]:
-        commands.insert(0, "python3 -m venv .venv && . .venv/bin/activate")
+        commands.insert(0, "python3.14 -m venv .venv && . .venv/bin/activate")
     for command in commands:
         if not (leaving_out and command.startswith(leaving_out)):
             status, output = shell.run(command)

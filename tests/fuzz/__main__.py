@@ -18,6 +18,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from itertools import count, islice
+from multiprocessing import get_context
 from pathlib import Path
 
 from exchange.engine.build import BUILT_ENGINES
@@ -73,7 +74,7 @@ def _runs(first: int, courses: int, workers: int) -> Iterator[tuple[int, Run]]:
     if workers < 2:
         yield from ((seed, _course(seed)) for seed in seeds)
         return
-    with ProcessPoolExecutor(workers) as pool:
+    with ProcessPoolExecutor(workers, get_context("fork")) as pool:
         waiting = [(seed, pool.submit(_course, seed)) for seed in islice(seeds, workers)]
         for _ in count():
             waiting += [

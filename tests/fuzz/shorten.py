@@ -8,11 +8,8 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 from tests.fuzz.steps import Entry, Step
-
-T = TypeVar("T")
 
 TIME_S = 120.0
 """After so long the search ends with what it has."""
@@ -42,7 +39,7 @@ def _singly(step: Step) -> list[Step]:
     return [Entry(step.ts_ns, (record,)) for record in step.records]
 
 
-def _without(parts: list[T], differs: Callable[[list[T]], bool], deadline: float) -> list[T]:
+def _without[T](parts: list[T], differs: Callable[[list[T]], bool], deadline: float) -> list[T]:
     size = len(parts) // 2
     while size:
         at = 0

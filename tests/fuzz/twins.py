@@ -7,7 +7,6 @@ and then an engine may go on as one restored from that snapshot. It draws nothin
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TypeVar
 
 from exchange.engine.build import build_engine
 from exchange.engine.port import NATIVE, REFERENCE, Engine, digest_of
@@ -19,7 +18,6 @@ from exchange.model.wire.codec import encode_entry
 from tests.fuzz.steps import Check, Entry, Step
 from tests.fuzz.views import views_of
 
-T = TypeVar("T")
 _TRADE = kinds_of(Trade)
 MakeEngine = Callable[[str], Engine]
 
@@ -94,7 +92,7 @@ def difference_of(steps: Iterable[Step], make: MakeEngine = build_engine) -> str
     return ""
 
 
-def _done(work: Callable[[], T], who: str) -> T:
+def _done[T](work: Callable[[], T], who: str) -> T:
     try:
         return work()
     except Exception as error:  # outermost: whatever an engine raises is what is looked for

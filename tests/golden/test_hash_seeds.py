@@ -25,21 +25,17 @@ print(engine.applied_index, engine.events_digest().hex(), engine.digest().hex())
 
 
 def test_the_digests_are_equal_under_each_hash_seed():
-    check_golden_digests(sys.executable)
-
-
-def check_golden_digests(python):
     for name in NAMES:
         raw = (SESSIONS / f"{name}.json").read_bytes()
         last = msgspec.json.decode(raw, type=Expected).checkpoints[-1]
         expected = f"{last.log_index} {last.events_digest} {last.state_digest}\n"
-        told = {_replayed(python, name, hash_seed) for hash_seed in ("0", "1", "4242")}
+        told = {_replayed(name, hash_seed) for hash_seed in ("0", "1", "4242")}
         assert told == {expected}
 
 
-def _replayed(python: str, name: str, hash_seed: str) -> str:
+def _replayed(name: str, hash_seed: str) -> str:
     environment = {**os.environ, "PYTHONHASHSEED": hash_seed, "PYTHONPATH": str(ROOT)}
-    command = [python, "-c", REPLAY, str(SESSIONS / f"{name}.log")]
+    command = [sys.executable, "-c", REPLAY, str(SESSIONS / f"{name}.log")]
     done = subprocess.run(
         command, cwd=ROOT, env=environment, check=True, capture_output=True, text=True
     )

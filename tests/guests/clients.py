@@ -93,7 +93,7 @@ class FixInitiator:
                 while not (own := [x for x in self.reports.values() if x[11] == name]):
                     await self._receive()
                 return own[0]
-            except (OSError, EOFError):
+            except OSError, EOFError:
                 if self._writer:
                     self._writer.transport.abort()
                 self._writer = None

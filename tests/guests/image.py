@@ -1,4 +1,4 @@
-"""What the guests are made from: an empty Debian, and mirrors of the packages that they install.
+"""What the guests are made from: Debian with Python, and mirrors of the packages that they install.
 
 All of it is downloaded once into build/guests, because the guests have no route out.
 """
@@ -10,6 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from tests.conformance.dockerfile import install_python
 from tests.conformance.judges import missing, program
 from tests.released_build import ROOT
 
@@ -17,7 +18,7 @@ CACHE = ROOT / "build/guests"
 EMPTY_ROOT, MIRROR, TOOLS = CACHE / "root", CACHE / "mirror", CACHE / "tools"
 BASE_PACKAGES = "systemd,systemd-sysv,dbus,iproute2,procps,sudo"
 MIRRORED_PACKAGES = (
-    *("ca-certificates", "python3-venv", "caddy", "etcd-client", "etcd-server", "patroni"),
+    *("ca-certificates", "caddy", "etcd-client", "etcd-server", "patroni"),
     *("postgresql", "postgresql-client", "python3-etcd"),
 )
 TOOL_PACKAGES = "libsystemd-shared", "pebble", "systemd-container"
@@ -48,6 +49,7 @@ def _bootstrap(root):
     options = f"--include={BASE_PACKAGES}", "bookworm", root, mirrors[0]
     _run("unshare", "--mount", *debootstrap, *options)
     shutil.rmtree(root / "var/cache/apt/archives")
+    install_python(root)
 
 
 def _apt(*words, **options):
@@ -87,7 +89,6 @@ def prepare(wheel):
     _make_once(EMPTY_ROOT, _bootstrap)
     _make_once(MIRROR / "debian", _mirror_debian)
     _make_once(TOOLS, _unpack_tools)
-    assert sys.version_info[:2] == (3, 11), "the wheels must suit Debian 12's Python"
     target = MIRROR / "python"
     pip = sys.executable, "-m", "pip", "wheel", "--quiet", f"--wheel-dir={target}"
     _run(*pip, f"--find-links={target}", f"--constraint={ROOT}/requirements.lock", f"{wheel}[all]")

@@ -68,7 +68,7 @@ class Load:
         while True:
             try:
                 return await self.operator.call(request)
-            except (UnavailableError, OutcomeUnknownError):
+            except UnavailableError, OutcomeUnknownError:
                 await asyncio.sleep(0.5)
 
     async def rest_order(self, number):

@@ -25,8 +25,7 @@ def install_by_hand(site, host, wheel):
     disk = site.folder / host
     shutil.copy(wheel, disk / "srv")
     pip = f"/opt/lockstep/bin/pip install -q --no-compile '/srv/{wheel.name}[all]'"
-    site.shell("apt-get -qq update; apt-get -qq install python3-venv", host)
-    site.shell(f"python3 -m venv /opt/lockstep; {pip}", host)
+    site.shell(f"python3.14 -m venv /opt/lockstep; {pip}", host)
     (libraries,) = disk.glob("opt/lockstep/lib/*/site-packages")
     for package in PACKAGES:
         shutil.rmtree(libraries / package)

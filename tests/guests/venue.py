@@ -118,7 +118,7 @@ class GuestVenue:
         pauses = {}
         for kind in KINDS:
             times = [since, *(at for at in self.acknowledgements(kind) if at > since)]
-            pauses[kind] = round(max(map(float.__sub__, times[1:], times)), 1)
+            pauses[kind] = round(max(map(float.__sub__, times[1:], times, strict=False)), 1)
         return pauses
 
     def stop_load(self):

@@ -11,7 +11,7 @@ from asyncio.subprocess import PIPE, Process
 from collections.abc import Callable, Coroutine
 from datetime import datetime
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import msgspec
 
@@ -22,12 +22,11 @@ from chaos.outages.venue import Failure, Options, ServiceProcess, Stuck, Venue
 from exchange.files.text import replace_text
 from exchange.model.units import NS_PER_S
 
-T = TypeVar("T")
 STOP_S = 30.0
 LOG_TAIL_CHARS = 2000
 
 
-def run_on_processes(options: Options, play: Callable[[Venue], Coroutine[Any, Any, T]]) -> T:
+def run_on_processes[T](options: Options, play: Callable[[Venue], Coroutine[Any, Any, T]]) -> T:
     """Run `play` on a new venue."""
     with tempfile.TemporaryDirectory() as folder:
         venue = _ProcessVenue(Path(folder), options)

@@ -8,7 +8,7 @@ import tempfile
 from collections.abc import Callable, Coroutine
 from datetime import datetime
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -22,11 +22,10 @@ from exchange.model.units import NS_PER_S
 from exchange.node.composition import Node
 from exchange.services.runtime.hosting.host import ServiceHost
 
-T = TypeVar("T")
 MEMORY_DISK = Path("/dev/shm")  # noqa: S108 - only the parent of a private folder
 
 
-def run_virtual(options: Options, play: Callable[[Venue], Coroutine[Any, Any, T]]) -> T:
+def run_virtual[T](options: Options, play: Callable[[Venue], Coroutine[Any, Any, T]]) -> T:
     """Run `play` on a new venue."""
     clock = VirtualClock(int(MONDAY.timestamp()) * NS_PER_S)
     with (

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -23,7 +23,6 @@ from exchange.model.notation.spelling import suggestion
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
 
-R = TypeVar("R")
 
 cash = noun("cash", "Deposit and withdraw cash and securities.")
 cash.add_command(owe)
@@ -232,7 +231,7 @@ async def _warn_of_payment_alarms(client: AsyncClient) -> None:
         warn(f"warning: pay nothing out for this debit while funding has an alarm: {alarm}")
 
 
-def _book(
+def _book[R](
     app: App, debit: tuple[str, str, str, Decimal], send: Callable[[AsyncClient], Awaitable[R]]
 ) -> R:
     """Send a booking. If the account lacks the amount of `debit`, the error gives the figures."""

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager, suppress
 from decimal import Context, Decimal
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from exchange.services.history.sql import ViewFilter
     from exchange.services.runtime.history.files import HistoryFiles
 
-T = TypeVar("T")
 
 VIEWS = ("orders", "trades", "quotes", "candles", "adjustments", "funding", "adjusted_trades")
 PROGRESS_S = 2.0
@@ -100,7 +99,7 @@ def progress(names: Sequence[str]) -> Iterator[str]:
         yield name
 
 
-def _watched(db: Any, work: Callable[[], T]) -> T:
+def _watched[T](db: Any, work: Callable[[], T]) -> T:
     with ThreadPoolExecutor(1) as thread:
         future = thread.submit(work)
         try:

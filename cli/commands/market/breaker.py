@@ -129,7 +129,7 @@ async def _far_value(client: AsyncClient, symbol: str, value: str) -> str:
     try:
         async with asyncio.timeout(PREVIEW_S):
             edition = (await client.get_edition()).edition
-    except (ClientError, TimeoutError):  # a script on an older edition must not stop
+    except ClientError, TimeoutError:  # a script on an older edition must not stop
         if sys.stdin.isatty():
             return impact
         warn(f"{impact}; not asking, because the venue's edition cannot be read")

@@ -7,7 +7,7 @@ import re
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import click
 
@@ -19,7 +19,6 @@ from cli.framework.verb import App, Verb, noun, with_app
 if TYPE_CHECKING:
     from cli.security.pki import CertificateInfo
 
-T = TypeVar("T")
 NODES = "n1,n2,arbiter,dr"
 NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,31}")
 DAYS_SOON = 30
@@ -159,7 +158,7 @@ def show(app: App, directory: Path) -> None:
         sys.exit(exit_codes.UNHEALTHY)
 
 
-def _done(work: Callable[[], T]) -> T:
+def _done[T](work: Callable[[], T]) -> T:
     from cli.security.pki import PkiError
 
     try:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -15,7 +15,6 @@ from cli.framework.verb import App, Verb, noun, request_id_option, with_app, yes
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
 
-R = TypeVar("R")
 
 record = noun("record", "Read and write the replicated records in which services keep settings.")
 
@@ -24,7 +23,7 @@ version_option = click.option(
 )
 
 
-def _run(app: App, work: Callable[[AsyncClient], Awaitable[R]]) -> R:
+def _run[R](app: App, work: Callable[[AsyncClient], Awaitable[R]]) -> R:
     """Run a call. An unreadable shard directory turns routing off, so that it can be repaired."""
     from exchange.client import RefusedError
 

@@ -6,7 +6,7 @@ import sys
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     Services = list[ServiceStatus] | None
     """A cluster's services; None if the primary answers but did not list them."""
 
-T = TypeVar("T")
 DIGEST_CHARS = 8
 GIB, MIB, KIB = 1 << 30, 1 << 20, 1 << 10
 
@@ -266,7 +265,7 @@ async def _list_services(client: AsyncClient) -> list[ServiceStatus]:
         raise
 
 
-async def _ask_one(
+async def _ask_one[T](
     app: App, view: ClusterView, ask: Callable[[AsyncClient], Awaitable[T]]
 ) -> T | None:
     """The first answer of a serving data node. The primary goes first: it knows absent services."""

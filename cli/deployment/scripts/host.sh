@@ -76,8 +76,10 @@ install_packages() {
 # Each release gets a folder of its own, because running processes still read the old one.
 install_release() { # FOLDER WHEEL
   if [ ! -e "$1/complete" ]; then
+    python=$(PATH=/usr/local/bin:$PATH command -v python3.14) ||
+      fail "it has no python3.14 in /usr/local/bin or /usr/bin. Install Python 3.14, and run this again"
     rm -rf "$1"
-    python3 -m venv "$1"
+    "$python" -m venv "$1"
     "$1/bin/pip" install --quiet --disable-pip-version-check --no-cache-dir --no-compile "$2[all]"
     "$1/bin/python" -W ignore -m compileall -qq -j 0 -x '/(tests|sklearn|scipy)/' "$1/lib" ||
       echo "some modules were not compiled, and load more slowly" >&2

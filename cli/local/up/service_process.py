@@ -248,7 +248,7 @@ def _write_lines(path: Path, lines: Sequence[str]) -> None:
 def _read_lines(path: Path, *, is_starting: bool) -> str:
     try:
         lines = path.read_text("utf-8").splitlines()
-    except (FileNotFoundError, NotADirectoryError, PermissionError):
+    except FileNotFoundError, NotADirectoryError, PermissionError:
         return ""
     if not is_starting:
         lines = [line for line in lines if not line.startswith(AT_START)]

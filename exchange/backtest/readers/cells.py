@@ -173,10 +173,10 @@ class TableChunk:
         """The values of a column in another type. `expected` is that type in words."""
         try:
             return column.cast(kind)
-        except (pa.ArrowInvalid, pa.ArrowNotImplementedError):
+        except pa.ArrowInvalid, pa.ArrowNotImplementedError:
             for at in range(len(column)):
                 try:
                     column.slice(at, 1).cast(kind)
-                except (pa.ArrowInvalid, pa.ArrowNotImplementedError):
+                except pa.ArrowInvalid, pa.ArrowNotImplementedError:
                     self.refuse(np.arange(len(column)) == at, name, f"is not {expected}")
             raise

@@ -122,7 +122,7 @@ def _is_like(sample: Sequence[Sequence[str]], one: int, other: int) -> bool:
     try:
         pairs = [[float(row[at].replace(",", ".")) for at in (one, other)] for row in sample]
         ratios = [second / first for first, second in pairs]
-    except (ValueError, IndexError, ZeroDivisionError):
+    except ValueError, IndexError, ZeroDivisionError:
         return False
     if len({second for _, second in pairs}) > 2 and max(ratios) <= 1:  # noqa: PLR2004
         return min(ratios) > max(ratios) * (1 - _LIKE_A_PRICE)
@@ -133,7 +133,7 @@ def _is_within(sample: Sequence[Sequence[str]], at: int) -> bool:
     """Whether the column after a bar's prices is between its high and low in all of some rows."""
     try:
         rows = [[float(row[at - back]) for back in (2, 0, 3)] for row in sample]
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         return False
     return len(rows) > 1 and all(low <= value <= high for low, value, high in rows)
 

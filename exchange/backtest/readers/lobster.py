@@ -97,7 +97,7 @@ class Lobster(Reader):
                 event, reference, size, price, direction = map(int, row[1:COLUMNS])
                 kind, side = _KINDS[event], 0 if event == _CROSS else _SIDES[direction]
                 is_time = 0 <= seconds <= _DAY_S
-            except (ValueError, KeyError, InvalidOperation):
+            except ValueError, KeyError, InvalidOperation:
                 raise self.error(
                     number,
                     f"{','.join(row)!r:.100} is truncated or not a message. It needs seconds, a "

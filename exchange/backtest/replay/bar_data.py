@@ -44,7 +44,9 @@ def _bars_of(symbol: str, events: b.Block, closes: b.Column) -> BarBlock:
     start_ns, end_ns = events[b.TS, opens], events[b.TS, closes]
     columns = start_ns.tolist(), end_ns.tolist(), [symbol] * len(opens), *map(_decimals, values)
     is_high_first = events[b.KIND, np.minimum(opens + 1, closes)] == m.HIGH
-    return BarBlock(list(map(Bar, *columns)), is_high_first.tolist(), start_ns, values)
+    return BarBlock(
+        list(map(Bar, *columns, strict=False)), is_high_first.tolist(), start_ns, values
+    )
 
 
 def _decimals(values: Floats) -> list[Decimal]:

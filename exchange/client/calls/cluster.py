@@ -7,7 +7,6 @@ outcome is unknown.
 from __future__ import annotations
 
 import asyncio
-from typing import TypeVar
 
 import grpc
 
@@ -18,9 +17,6 @@ from exchange.client.shards.delivery import UnroutedCall as Routed
 from exchange.client.transport.retry import RetryState, is_ambiguous
 from exchange.model.store.shards import STALE_DIRECTORY
 from exchange.model.versions.rules_version import RULES_8
-
-Question = TypeVar("Question")
-Answer = TypeVar("Answer")
 
 ON_SINGLE_COPY = {
     "spare": pb.ON_SINGLE_COPY_SPARE,
@@ -115,7 +111,7 @@ class ClusterCalls(PlainCalls):
         )
         return await self._steer(self._cluster.PromoteDr, request, "promote dr")
 
-    async def _steer(
+    async def _steer[Question, Answer](
         self,
         method: grpc.aio.UnaryUnaryMultiCallable[Question, Answer],
         request: Question,

@@ -21,7 +21,7 @@ class ConsolidatedCalls(PlainCalls):
         """The books and trades of all venues; no symbol = all. The first message has every book."""
         request = pb.SubscribeConsolidatedRequest(symbols=symbols, depth=depth)
 
-        async def messages() -> AsyncGenerator[pb.SubscribeConsolidatedResponse, None]:
+        async def messages() -> AsyncGenerator[pb.SubscribeConsolidatedResponse]:
             client = await self.service_client("consolidator")
 
             def open_stream(seq: int) -> Any:

@@ -9,7 +9,7 @@ from exchange.api.v1 import market_data_service_pb2 as pb
 from exchange.client.calls.generated import PlainCalls
 from exchange.client.feeds.local_book import LocalBook
 from exchange.client.shards.streams import routed_messages
-from exchange.client.transport.streams import Call, Response, ResumingStream, news
+from exchange.client.transport.streams import Call, ResumingStream, news
 
 
 class MarketDataCalls(PlainCalls):
@@ -47,7 +47,7 @@ class MarketDataCalls(PlainCalls):
         )
         return ResumingStream(messages, lambda message: list(message.trades), start_seq)
 
-    def _subscribed(
+    def _subscribed[Response](
         self, symbol: str, subscribe: Callable[[int], Call[Response]], seq: int, *, is_book: bool
     ) -> Call[Response]:
         if self.market_link is None:

@@ -313,7 +313,7 @@ class OrderCalls(PlainCalls):
 
     def execution_pages(
         self, start_seq: int = 0, *, member: str = "", shared: bool = False, source_prefix: str = ""
-    ) -> AsyncGenerator[pb.SubscribeExecutionsResponse, None]:
+    ) -> AsyncGenerator[pb.SubscribeExecutionsResponse]:
         """Stream execution reports as whole messages with their `seq`. Close it with `aclose`.
 
         `shared` reads them as `open_shared` does. With a `source_prefix`, the exchange may omit

@@ -112,7 +112,7 @@ class ProductCalls(PlainCalls):
             self._product_messages(request), lambda one: list(getattr(one, field))
         )
 
-    async def _product_messages(self, request: Any) -> AsyncGenerator[Any, None]:
+    async def _product_messages(self, request: Any) -> AsyncGenerator[Any]:
         self._product_endpoints = ()
         rpc, named = rpc_of(request), getattr(request, "symbols", None)
 

@@ -128,7 +128,7 @@ class ServiceCalls(ShardRouting):
     def _invoke_on_shards(self, name: str, stub: type, rpc: str, request: Any) -> Any:
         rules = rpc_of(request).rules
 
-        async def stream() -> AsyncGenerator[Any, None]:
+        async def stream() -> AsyncGenerator[Any]:
             (shard,) = await shards_of(self, name, request, may_split=False)
             api = await self.via(shard).service(name, stub)
             async with aclosing(getattr(api, rpc)(request)) as messages:
@@ -184,7 +184,7 @@ class ServiceCalls(ShardRouting):
         )
         return answer
 
-    async def _stream_once(self, method: Any, request: Any) -> AsyncGenerator[Any, None]:
+    async def _stream_once(self, method: Any, request: Any) -> AsyncGenerator[Any]:
         await self.connected(RetryState("", asyncio.get_running_loop().time() + self.timeout_s))
         line, call = self.line, method(request, metadata=self._metadata)
         try:

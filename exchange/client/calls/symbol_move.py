@@ -13,7 +13,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable
 from contextlib import suppress
-from typing import TypeVar
 
 import msgspec
 from msgspec.structs import replace
@@ -54,7 +53,6 @@ from exchange.model.versions.stored_format import Unreadable, decode_stored
 
 CLEARING_S = 5.0
 CLEARING_POLL_S = 0.02
-T = TypeVar("T")
 
 AT_ONCE = 48
 """Records of a parcel (exported symbol state) per call: 3/4 of the default message limit."""
@@ -250,21 +248,21 @@ async def update_parcel(shard: Client, parts: list[pb.ParcelPart], size: int = A
         try:
             with suppress(NotFoundError):  # another caller deleted a part first
                 await shard.transfer_call("UpdateParcel", request, new_id())
-        except (InvalidRequestError, OverloadedError):  # the shard has a lower size limit
+        except InvalidRequestError, OverloadedError:  # the shard has a lower size limit
             if size == 1:
                 raise
             await update_parcel(shard, parts[at:], size // 2)
             return
 
 
-def _decoded(record: Record, kind: type[T]) -> T:
+def _decoded[T](record: Record, kind: type[T]) -> T:
     try:
         return decode_stored(f"record {record.namespace} {record.key!r}", record.value, kind)
     except Unreadable as error:
         raise RefusedError(Fault("FAILED_PRECONDITION", "UNREADABLE_RECORD", str(error))) from error
 
 
-async def _get(shard: Client, namespace: str, key: str, kind: type[T]) -> tuple[T | None, int]:
+async def _get[T](shard: Client, namespace: str, key: str, kind: type[T]) -> tuple[T | None, int]:
     record = await shard.get_record(namespace, key)
     return (_decoded(record, kind), record.version) if record else (None, 0)
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -28,8 +28,6 @@ from exchange.protocols.gateway_link.commands import (
 MESSAGE_BYTES_SPARE = 1024
 COMMAND_BYTES_SPARE = 24
 """Tags, lengths and the request_no around a command in its message."""
-
-Tag = TypeVar("Tag")
 
 
 class CommandMessage(msgspec.Struct, gc=False):
@@ -48,7 +46,7 @@ class CommandMessage(msgspec.Struct, gc=False):
         return message_of(read_commands(self.raw), self.first_no) if self.is_fixed else self.raw
 
 
-class PendingBatch(msgspec.Struct, Generic[Tag], eq=False):
+class PendingBatch[Tag](msgspec.Struct, eq=False):
     """A caller's batch of order commands in flight, with its results so far and its `tag`."""
 
     message: CommandMessage
@@ -57,7 +55,7 @@ class PendingBatch(msgspec.Struct, Generic[Tag], eq=False):
     is_in_doubt: bool = False
 
 
-class CommandTracker(Generic[Tag]):
+class CommandTracker[Tag]:
     """Tracks which of a caller's order commands are unsent, in flight or in doubt.
 
     It has no I/O, and outlasts connections.

@@ -9,7 +9,6 @@ import ssl
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack
 from functools import lru_cache
-from typing import TypeVar
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.cancellation import cancel_until_done
@@ -25,7 +24,6 @@ GREETING_S = 5.0
 LOOK_S = 0.05
 """Timeouts are counted in such steps, so that a stall of this process counts as one."""
 
-T = TypeVar("T")
 OnFrame = Callable[[int, int, int, bytes], None]
 """Takes a frame's kind, lane, number and content."""
 
@@ -159,7 +157,7 @@ def _context(roots: bytes | None) -> ssl.SSLContext:
     return context
 
 
-async def _within(seconds: float, work: Awaitable[T], has_ended: Callable[[], bool]) -> T:
+async def _within[T](seconds: float, work: Awaitable[T], has_ended: Callable[[], bool]) -> T:
     task = asyncio.ensure_future(work)
     try:
         for _ in range(round(seconds / LOOK_S)):

@@ -91,9 +91,7 @@ def _views_like(client: Any, answer: Any) -> Any:
     return twin(answer, type(client)) if isinstance(answer, Caller) else answer
 
 
-async def _pages(
-    raw: Any, symbol: str, pages: AsyncGenerator[Any, None]
-) -> AsyncGenerator[Any, None]:
+async def _pages(raw: Any, symbol: str, pages: AsyncGenerator[Any]) -> AsyncGenerator[Any]:
     async with aclosing(pages):
         async for page in pages:
             yield await shown(raw, symbol, page)

@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any, Generic
+from typing import Any
 
 import grpc
 
@@ -20,7 +20,6 @@ from exchange.client.channel.command_tracker import (
     CommandMessage,
     CommandTracker,
     PendingBatch,
-    Tag,
 )
 from exchange.client.channel.order_channel import Lane, LaneEnd, LaneKey, OrderChannel, rpc_error
 from exchange.client.errors import ClientError, Fault, UnavailableError, read_fault
@@ -55,7 +54,7 @@ _ENDED = Fault("UNAVAILABLE", "STREAM_ENDED", "the exchange ended the stream")
 
 
 @dataclass(eq=False)
-class SessionContext(Generic[Tag]):
+class SessionContext[Tag]:
     """The state of a client's order session that survives reconnects: queue and callbacks.
 
     Attributes:
@@ -96,7 +95,7 @@ class SessionContext(Generic[Tag]):
                 logon_s *= 2
             except asyncio.InvalidStateError:
                 fault = Fault("UNAVAILABLE", "CONNECTION_LOST", "the connection was lost")
-            except (asyncio.CancelledError, CallEndedError):
+            except asyncio.CancelledError, CallEndedError:
                 if is_cancelled():
                     raise
                 if (fault := caller.why_cancelled(line)) is CLIENT_CLOSED:

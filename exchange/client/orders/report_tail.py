@@ -47,7 +47,7 @@ def report_pages(
     member: str,
     source_prefix: str,
     take_records: TakeRecords | None = None,
-) -> AsyncGenerator[Page, None]:
+) -> AsyncGenerator[Page]:
     """As `execution_pages` of one shard, for a caller that may see the whole member.
 
     While the caller waits for the next page, `take_records` is offered each frame first.

@@ -9,13 +9,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable, Iterable
-from typing import Generic, TypeVar
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import SubscribeExecutionsResponse as Page
 
 POLL_S = 0.05
-Shard = TypeVar("Shard", bound=Hashable)
 
 
 def split_at_arrivals(page: Page) -> list[tuple[int, Page]]:
@@ -49,7 +47,7 @@ def _part(page: Page, seqs: range) -> Page:
     )
 
 
-class MovedOrderBarrier(Generic[Shard]):
+class MovedOrderBarrier[Shard: Hashable]:
     """Holds back a moved order's arrival until the member's other shard streams catch up.
 
     Args:

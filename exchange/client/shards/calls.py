@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Iterable, Sequence
 from contextlib import suppress
-from typing import Any, Self, TypeVar, cast
+from typing import Any, Self, cast
 
 from exchange.api.v1 import shard_service_pb2 as pb
 from exchange.api.v1.record_service_pb2 import GetRecordRequest
@@ -15,8 +15,6 @@ from exchange.client.transport.endpoints import parse_endpoints
 from exchange.model.store.namespaces import SELF
 from exchange.model.store.shards import HOME_KEY, PINNED, ROWS_MAX
 from exchange.model.versions.stored_format import decode_stored
-
-T = TypeVar("T")
 
 CONFIRM_S = 5.0
 """Longest wait for the mirror to bring a change to every shard."""
@@ -180,7 +178,7 @@ class ShardCalls(Caller):
         return (await Caller._command(self, method, request, ""))[0]
 
 
-async def first_answer(calls: Iterable[Awaitable[T]]) -> T:
+async def first_answer[T](calls: Iterable[Awaitable[T]]) -> T:
     """Return the first successful result. If all fail, prefer an error other than NotFoundError."""
     tasks = [asyncio.ensure_future(call) for call in calls]
     errors: list[ClientError] = []

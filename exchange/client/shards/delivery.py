@@ -149,7 +149,7 @@ class ShardDelivery(ShardCalls):
         try:
             async with asyncio.timeout(1):
                 answer = await first_answer(one.shard_status(with_symbols=True) for one in others)
-        except (TimeoutError, ClientError):
+        except TimeoutError, ClientError:
             return False
         directory.load(answer.shards)
         return True

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1.order_service_pb2 import CommandResult
 from exchange.model.store.shards import WRONG_SHARD
 from exchange.protocols.gateway_link.reports import AnyReport
-
-Report = TypeVar("Report", bound=AnyReport)
 
 
 def is_misrouted(result: CommandResult) -> bool:
@@ -42,7 +40,7 @@ def is_duplicate(reports: Sequence[AnyReport]) -> bool:
     )
 
 
-def without_moves(reports: Sequence[Report]) -> list[Report]:
+def without_moves[Report: AnyReport](reports: Sequence[Report]) -> list[Report]:
     """Collapse a moved order's reports into one restatement with its terms and new order id.
 
     The shards report it as canceled on one and new on the other. Rejections that only ask for a

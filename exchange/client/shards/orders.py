@@ -6,7 +6,7 @@ import asyncio
 import copy
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from exchange.api.v1 import order_service_pb2 as orders
 from exchange.api.v1.common_pb2 import Order
@@ -32,7 +32,6 @@ _STATE = (
     *("order_qty", "cum_qty", "leaves_qty", "avg_px"),
 )
 
-Change = TypeVar("Change", orders.CancelOrder, orders.ReplaceOrder)
 AMBIGUOUS = RejectReason.AMBIGUOUS_CL_ORD_ID.name
 SYMBOL_MOVED = RejectReason.SYMBOL_MOVED.value
 ELSEWHERE = frozenset({SYMBOL_MOVED, RejectReason.UNKNOWN_ORDER.value})
@@ -88,7 +87,7 @@ class OrderRouting(ShardDelivery):
                     return [(name, await self.on(name, call))]
             except NotFoundError:
                 return []
-            except (UnavailableError, TimeoutError):
+            except UnavailableError, TimeoutError:
                 if is_strict and not is_only_sent:
                     needed = "symbol"
                 elif is_own or request.account or not (order.leaves_qty and order.id_scope):
@@ -144,7 +143,7 @@ class OrderRouting(ShardDelivery):
 
         try:
             return await first_answer(map(ask, directory.shards))
-        except (NotFoundError, UnavailableError):
+        except NotFoundError, UnavailableError:
             if failures:
                 raise failures[0] from None
             if not ended:
@@ -252,7 +251,9 @@ class OrderRouting(ShardDelivery):
                 return sent
             call = call.changed(**{field: change})
 
-    async def redirect(self, change: Change, rejection: orders.ExecutionReport) -> Change | None:
+    async def redirect[Change: (orders.CancelOrder, orders.ReplaceOrder)](
+        self, change: Change, rejection: orders.ExecutionReport
+    ) -> Change | None:
         """Return the cancel or replace to resend for a moved order, or None to keep a rejection."""
         directory, reason = self.shard_directory, rejection.reject_reason
         if len(directory.shards) == 1:

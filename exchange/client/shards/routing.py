@@ -17,7 +17,6 @@ from exchange.client.shards.delivery import Sent, UnroutedCall
 from exchange.client.shards.fan_out import FanOut
 from exchange.client.shards.orders import OrderRouting
 from exchange.client.shards.risk_report import risk_report
-from exchange.client.transport.caller import Answer, Question
 from exchange.client.transport.retry import RetryState
 from exchange.model.store.shards import STALE_DIRECTORY
 from exchange.rpc.catalogue import is_declared
@@ -26,7 +25,7 @@ from exchange.rpc.catalogue import is_declared
 class ShardRouting(OrderRouting, FanOut):
     """Routes unary calls to shards by overriding `_command`."""
 
-    async def _command(
+    async def _command[Question, Answer](
         self,
         method: grpc.aio.UnaryUnaryMultiCallable[Question, Answer],
         request: Question,

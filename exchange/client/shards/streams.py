@@ -37,7 +37,7 @@ BEGIN_S = 2.0
 Open = Callable[[Any, int, Sequence[str]], Any]
 """Opens the call on a client, from a sequence number, for the given symbols (none = all)."""
 
-Read = Callable[[Any, Sequence[str], int], AsyncGenerator[Any, None]]
+Read = Callable[[Any, Sequence[str], int], AsyncGenerator[Any]]
 
 
 class MergedMessage:
@@ -60,7 +60,7 @@ async def routed_messages(
     is_history: bool = False,
     service: str = "",
     after_move: Open | None = None,
-) -> AsyncGenerator[Any, None]:
+) -> AsyncGenerator[Any]:
     """Yield a resuming stream's messages from the symbol's shard, or merged from several.
 
     `is_history`: the stream carries sequenced events rather than snapshots and updates.
@@ -104,7 +104,7 @@ async def routed_messages(
 
 async def _from(
     client: Any, symbols: Sequence[str], seq: int, *, open_stream: Open, service: str
-) -> AsyncGenerator[Any, None]:
+) -> AsyncGenerator[Any]:
     client = await client.service_client(service) if service else client
     messages = messages_of(client, lambda start: open_stream(client, start, symbols), seq)
     async with aclosing(messages):
@@ -128,7 +128,7 @@ class _StreamMerger:
         self._queued = dict.fromkeys(self._symbols, 0)
         self._arrivals = MovedOrderBarrier(self._symbols, self._queued.__getitem__, self._present)
 
-    async def run(self, start_seq: int) -> AsyncGenerator[Any, None]:
+    async def run(self, start_seq: int) -> AsyncGenerator[Any]:
         positions = self._unpack(start_seq)
         tasks = [asyncio.create_task(self._read(*row), name="shard") for row in positions.items()]
         try:

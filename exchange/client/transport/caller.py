@@ -10,7 +10,7 @@ import copy
 import random
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Literal, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Literal, Self, cast
 
 import grpc
 
@@ -94,8 +94,6 @@ CLIENT_CLOSED = Fault("CANCELLED", "CLIENT_CLOSED", "the client was closed befor
 
 UnitsName = Literal["display", "raw"]
 Metadata = tuple[tuple[str, str], ...]
-Question = TypeVar("Question")
-Answer = TypeVar("Answer")
 
 
 class Caller:
@@ -332,7 +330,7 @@ class Caller:
         line.has_orders = True
         return None
 
-    async def _call(
+    async def _call[Question, Answer](
         self,
         method: grpc.aio.UnaryUnaryMultiCallable[Question, Answer],
         request: Question,
@@ -342,13 +340,13 @@ class Caller:
         """Send a read, retrying as needed, and return the response. Raises ClientError."""
         return (await self._command(method, request, "", attempt_s=attempt_s))[0]
 
-    async def _keyed(
+    async def _keyed[Answer](
         self, method: grpc.aio.UnaryUnaryMultiCallable[Any, Answer], request: Any
     ) -> Answer:
         """Send a command with its `request_id` as the idempotency key; return the response."""
         return (await self._command(method, request, request.request_id))[0]
 
-    async def _command(
+    async def _command[Question, Answer](
         self,
         method: grpc.aio.UnaryUnaryMultiCallable[Question, Answer],
         request: Question,

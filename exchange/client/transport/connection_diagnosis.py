@@ -92,7 +92,7 @@ async def what_it_wants(addresses: Sequence[tuple[str, int]], *, has_tls: bool) 
                     greeting = await reader.read(1)
                 finally:
                     writer.close()
-        except (OSError, TimeoutError):  # gone, or it speaks no TLS
+        except OSError, TimeoutError:  # gone, or it speaks no TLS
             continue
         if not has_tls:
             return WANTS_TLS

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 import grpc
 from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
@@ -16,8 +16,6 @@ from exchange.cancellation import cancel_until_done
 from exchange.client.errors import Fault, OutcomeUnknownError
 from exchange.client.transport.retry import RetryState
 from exchange.client.transport.route import HEALTH_CHECK, NodeConnection
-
-T = TypeVar("T")
 
 DATABASE_HEALTH = "lockstep.database"
 """The name under which a service's health check tests its database."""
@@ -28,7 +26,7 @@ DATABASE_FAILURES = 2
 """One slow answer may only be a new connection, which waits for a silent host of the URL."""
 
 
-async def probing(
+async def probing[T](
     call: Coroutine[Any, Any, T],
     attempts: RetryState,
     line: Callable[[], NodeConnection],

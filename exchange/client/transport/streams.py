@@ -10,7 +10,7 @@ import random
 from collections import deque
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing
-from typing import Any, Generic, Protocol, Self, TypeVar, cast
+from typing import Any, Protocol, Self, cast
 
 import grpc
 
@@ -45,18 +45,14 @@ class HeartbeatMessage(SequencedMessage, Protocol):
         """Whether the message is only a heartbeat."""
 
 
-Message = TypeVar("Message", bound=SequencedMessage)
-News = TypeVar("News", bound=HeartbeatMessage)
-Item = TypeVar("Item")
-Response = TypeVar("Response")
-Call = grpc.aio.UnaryStreamCall[Any, Response]
+type Call[Response] = grpc.aio.UnaryStreamCall[Any, Response]
 
 
-async def messages_of(
+async def messages_of[Message: SequencedMessage](
     caller: Caller,
     open_stream: Callable[[int], Call[Message]],
     start_seq: int,
-) -> AsyncGenerator[Message, None]:
+) -> AsyncGenerator[Message]:
     """Yield a stream's messages indefinitely, reconnecting and resuming as needed.
 
     Args:
@@ -117,7 +113,7 @@ def _is_behind(fault: Fault, next_seq: int, start_seq: int) -> bool:
     return next_seq > start_seq and newest + 1 < next_seq
 
 
-async def read_message(
+async def read_message[Response](
     call: Call[Response] | grpc.aio.StreamStreamCall[Any, Response],
 ) -> Response | None:
     """Return a stream's next message, or None when it ends normally.
@@ -134,7 +130,7 @@ async def read_message(
     return None if message is grpc.aio.EOF else cast("Response", message)
 
 
-class ResumingStream(Generic[Item]):
+class ResumingStream[Item]:
     """An async iterator over a server stream that resumes after a lost connection.
 
     The subscription starts on entering `async with`, or else at the first read, and is cancelled on
@@ -147,15 +143,15 @@ class ResumingStream(Generic[Item]):
         next_seq: the `start_seq` to resume from; all earlier items were delivered.
     """
 
-    def __init__(
+    def __init__[Message: SequencedMessage](
         self,
-        messages: AsyncGenerator[Message, None],
+        messages: AsyncGenerator[Message],
         items_of: Callable[[Message], list[Item]],
         start_seq: int = 0,
     ) -> None:
         self.next_seq = start_seq
         self._told_seq = start_seq - 1
-        self._messages: AsyncGenerator[Any, None] = messages
+        self._messages: AsyncGenerator[Any] = messages
         self._items_of: Callable[[Any], list[Item]] = items_of
         self._items: deque[Item] = deque()
         self._reading: asyncio.Task[Any] | None = None
@@ -184,7 +180,7 @@ class ResumingStream(Generic[Item]):
         """Replace this unread stream. `prepare(message)` gives the converter of its items."""
         converters: deque[Callable[[Item], Any]] = deque()
 
-        async def messages() -> AsyncGenerator[Any, None]:
+        async def messages() -> AsyncGenerator[Any]:
             async with aclosing(self._messages):
                 async for message in self._messages:
                     converters.append(await prepare(message))
@@ -246,12 +242,12 @@ class ResumingStream(Generic[Item]):
         return reading
 
 
-def news(message: News) -> list[News]:
+def news[News: HeartbeatMessage](message: News) -> list[News]:
     """The message itself as the item, unless it is a heartbeat."""
     return [] if message.heartbeat else [message]
 
 
-async def _next_of(messages: AsyncGenerator[Message, None]) -> Message:
+async def _next_of[Message: SequencedMessage](messages: AsyncGenerator[Message]) -> Message:
     return await anext(messages)
 
 

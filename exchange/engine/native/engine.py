@@ -9,7 +9,7 @@ import re
 import struct
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -70,8 +70,6 @@ from exchange.model.wire.risk_records import (
     RESTRICTION,
     RISK_REFERENCE,
 )
-
-R = TypeVar("R", bound=msgspec.Struct)
 
 _SETTINGS: dict[str, Layout[Any]] = {
     "account_limits": ACCOUNT_LIMITS,
@@ -438,11 +436,13 @@ class NativeEngine:
     def _settings(self, part: str, after: Ids, limit: int) -> list[Any]:
         return list(_decode(_SETTINGS[part], self._core.query(part, *after, limit)))
 
-    def _rows(self, layout: Layout[R], what: str, scope: int = 0, limit: int = 0) -> Iterator[R]:
+    def _rows[R: msgspec.Struct](
+        self, layout: Layout[R], what: str, scope: int = 0, limit: int = 0
+    ) -> Iterator[R]:
         return _decode(layout, self._core.query(what, scope, 0, 0, limit))
 
 
-def _decode(layout: Layout[R], data: bytes) -> Iterator[R]:
+def _decode[R: msgspec.Struct](layout: Layout[R], data: bytes) -> Iterator[R]:
     at = 0
     while at < len(data):
         end = at + 2 + int.from_bytes(data[at : at + 2], "little")

@@ -14,7 +14,7 @@ import contextlib
 import time
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Generic, NamedTuple
+from typing import NamedTuple
 
 from exchange.cancellation import cancel_until_done
 from exchange.errors import Overloaded
@@ -30,7 +30,7 @@ from exchange.feeds.index.index_keys import (
 )
 from exchange.feeds.index.order_accounts import Run, runs_of
 from exchange.feeds.index.perpetual_keys import PerpetualKeys
-from exchange.feeds.index.ports import EventStore, IndexKeys, MakeRecord, R
+from exchange.feeds.index.ports import BatchRecord, EventStore, IndexKeys, MakeRecord
 from exchange.feeds.index.unwritten import UnwrittenBatches, page_from
 from exchange.feeds.readers.subscription import HistoryDiverged, HistoryGone
 from exchange.feeds.refdata.records import UnreadableRecord
@@ -105,7 +105,7 @@ def _payload_for(raw: bytes, stored: bytes | None) -> bytes:
     return stored if unpack(stored) == raw else raw
 
 
-class EventIndex(Generic[R]):
+class EventIndex[R: BatchRecord]:
     """A node's event index: all retained event batches, found by sequence number or by key.
 
     Args:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 IndexKeys = Sequence[tuple[bytes, bytes]]
 
@@ -24,13 +24,11 @@ class BatchRecord(Protocol):
         """The raw event batch."""
 
 
-R = TypeVar("R", bound=BatchRecord)
-
-MakeRecord = Callable[[int, int, int, bytes, IndexKeys], R]
+type MakeRecord[R: BatchRecord] = Callable[[int, int, int, bytes, IndexKeys], R]
 """first_seq, last_seq, log_index, payload, index -> the record that the store takes."""
 
 
-class EventStore(Protocol[R]):
+class EventStore[R: BatchRecord](Protocol):
     """The durable store of event batches and their index keys. One thread writes; any reads."""
 
     @property

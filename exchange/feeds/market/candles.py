@@ -57,7 +57,7 @@ def bar_of(start_ns: int, ticks: Sequence[Tick]) -> Bar:
     if not ticks:
         return Bar(start_ns)
     ids, prices, qtys, sides, spreads = zip(*ticks, strict=True)
-    values = list(map(mul, prices, qtys))
+    values = list(map(mul, prices, qtys, strict=True))
     is_buy = [side == _BUY for side in sides]
     has_spread = [spread is not None for spread in spreads]
     return Bar(
@@ -73,7 +73,9 @@ def bar_of(start_ns: int, ticks: Sequence[Tick]) -> Bar:
         notional=sum(values),
         buy_volume=sum(compress(qtys, is_buy)),
         buy_notional=sum(compress(values, is_buy)),
-        spread_sum=sum(map(mul, compress(spreads, has_spread), compress(qtys, has_spread))),
+        spread_sum=sum(
+            map(mul, compress(spreads, has_spread), compress(qtys, has_spread), strict=True)
+        ),
         spread_volume=sum(compress(qtys, has_spread)),
     )
 

@@ -10,9 +10,6 @@ import asyncio
 import time
 from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
-from typing import TypeVar
-
-Row = TypeVar("Row")
 
 SLICE_S = 0.001
 """The length of a slice. The row that is being read when it runs out is finished first."""
@@ -55,7 +52,7 @@ class ReadScheduler:
                     is_market_active = now - self._last_entry_at < MOVES_S
                     await asyncio.sleep(used_s if is_market_active else 0)
 
-    async def pages(
+    async def pages[Row](
         self, rows: Iterable[Row | None], slice_s: float = 0.0
     ) -> AsyncIterator[list[Row]]:
         """Consume a lazy iterable slice by slice, and yield each slice's rows, which may be none.
@@ -77,6 +74,6 @@ class ReadScheduler:
                         break
             yield page
 
-    async def read(self, rows: Iterable[Row | None]) -> list[Row]:
+    async def read[Row](self, rows: Iterable[Row | None]) -> list[Row]:
         """Consume a lazy iterable slice by slice, and return all of its rows."""
         return [row async for page in self.pages(rows) for row in page]

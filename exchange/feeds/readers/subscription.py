@@ -8,12 +8,10 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from typing import Generic, NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from exchange.errors import ExchangeError
 from exchange.model.store.histories import Fork
-
-T = TypeVar("T")
 
 EVERY = 0
 """The instrument id that subscribes to all instruments, including those listed later."""
@@ -56,7 +54,7 @@ class HistoryDiverged(HistoryGone):
         )
 
 
-class QueuedItem(NamedTuple, Generic[T]):
+class QueuedItem[T](NamedTuple):
     """An item in a subscriber's queue, with its sequence number and its weight."""
 
     item: T
@@ -64,7 +62,7 @@ class QueuedItem(NamedTuple, Generic[T]):
     weight: int
 
 
-class LiveQueue(Generic[T]):
+class LiveQueue[T]:
     """A subscriber's queue of live events, bounded by total weight. Event loop thread only."""
 
     def __init__(self, bound: int) -> None:
@@ -134,10 +132,7 @@ class Reader(Protocol):
         """Stop following."""
 
 
-S = TypeVar("S", bound=Reader)
-
-
-class Subscribers(Generic[S]):
+class Subscribers[S: Reader]:
     """A feed's subscriptions, by the instrument, member or account id that they follow.
 
     Event loop thread only.

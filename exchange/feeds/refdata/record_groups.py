@@ -35,5 +35,5 @@ class RecordGroups:
     def _name(self, value: bytes) -> str | None:
         try:
             return "\0".join(msgspec.structs.astuple(self._decoder.decode(value)))
-        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
             return None

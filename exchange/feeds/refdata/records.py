@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from itertools import islice
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from sortedcontainers import SortedDict
 
@@ -16,8 +16,7 @@ from exchange.model.store.histories import Fork
 from exchange.model.store.namespaces import FORMER_TERMS, HISTORIES, SKIPPED, declared
 from exchange.model.versions.stored_format import Unreadable, decode_stored
 
-T = TypeVar("T")
-Decode = Callable[[str, bytes], T]
+type Decode[T] = Callable[[str, bytes], T]
 
 _RECORDS_PER_STEP = 1000
 _VERSION_BYTES = 8
@@ -41,7 +40,7 @@ class UnreadableRecord(ClientFault):
         super().__init__("UNREADABLE_RECORD", message)
 
 
-def decode_record(namespace: str, key: str, value: bytes, kind: type[T]) -> T:
+def decode_record[T](namespace: str, key: str, value: bytes, kind: type[T]) -> T:
     """A record's JSON value, in a version that the registry knows. Raises UnreadableRecord."""
     label = f"record {namespace} {key!r}"
     newest = declared(namespace).version
@@ -52,7 +51,7 @@ def decode_record(namespace: str, key: str, value: bytes, kind: type[T]) -> T:
         raise UnreadableRecord(f"{error}. {fix}") from error
 
 
-def read_record(namespace: str, key: str, value: bytes, kind: type[T]) -> T | None:
+def read_record[T](namespace: str, key: str, value: bytes, kind: type[T]) -> T | None:
     """Decode a record from an event. Returns None if it is unreadable and may be skipped.
 
     The namespace's owner raises the alarm, through `Records.watch`.
@@ -119,7 +118,7 @@ class Records:
         record = self.get(namespace, key)
         return record.version if record else 0
 
-    def decoded(self, namespace: str, key: str, kind: type[T]) -> T | None:
+    def decoded[T](self, namespace: str, key: str, kind: type[T]) -> T | None:
         """A record's JSON value; None if absent. Raises UnreadableRecord, unless it is skipped."""
         value = self.decoded_or(namespace, key, kind, None)
         reason = self.unreadable.get((namespace, key)) if value is None else None
@@ -127,11 +126,13 @@ class Records:
             raise UnreadableRecord(reason)
         return value
 
-    def decoded_or(self, namespace: str, key: str, kind: type[T], unreadable: T | None) -> T | None:
+    def decoded_or[T](
+        self, namespace: str, key: str, kind: type[T], unreadable: T | None
+    ) -> T | None:
         """A record's JSON value; None if absent, and `unreadable` if it cannot be read."""
         return self._read(namespace, key, partial(decode_record, namespace, kind=kind), unreadable)
 
-    def values(self, namespace: str, kind: type[T]) -> list[T]:
+    def values[T](self, namespace: str, kind: type[T]) -> list[T]:
         """The JSON values of a namespace in key order. Raises UnreadableRecord like `decoded`."""
         values = (self.decoded(namespace, key, kind) for key in self._spaces[namespace])
         return [value for value in values if value is not None]
@@ -167,7 +168,9 @@ class Records:
             if space == namespace and is_needed(key):
                 raise UnreadableRecord(reason)
 
-    def _read(self, namespace: str, key: str, decode: Decode[T], unreadable: T | None) -> T | None:
+    def _read[T](
+        self, namespace: str, key: str, decode: Decode[T], unreadable: T | None
+    ) -> T | None:
         packed = self._spaces[namespace].get(key)
         try:
             return decode(key, packed[_VERSION_BYTES:]) if packed else None

@@ -36,7 +36,6 @@ class EventBatch:
     def __init__(self, raw: bytes) -> None:
         self.raw = raw
         self._kinds: int | None = None
-        # Not `cached_property`, whose lock Python 3.11 shares among all batches and threads.
         self._head: BatchHead | None = None
         self._overview: event_scan.Overview | None = None
         self._events: list[EventRecord] | None = None

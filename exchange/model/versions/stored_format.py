@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
 from exchange.errors import OperatorFault
-
-T = TypeVar("T")
 
 
 class Unreadable(OperatorFault):
@@ -31,7 +29,7 @@ def check_format(what: str, found: object, newest: int = 1) -> None:
         )
 
 
-def decode_stored(
+def decode_stored[T](
     what: str,
     data: bytes | str,
     kind: type[T],

@@ -104,5 +104,5 @@ def _missing_in(place: str, endpoint: str) -> set[str]:
             text = Path(place, MANIFEST).read_bytes()
         envelope = msgspec.json.decode(text, type=ManifestEnvelope)
         return set(msgspec.json.decode(envelope.backup, type=VenueManifest).missing)
-    except (msgspec.DecodeError, UnicodeError, FileNotFoundError, BackupError):
+    except msgspec.DecodeError, UnicodeError, FileNotFoundError, BackupError:
         return set()

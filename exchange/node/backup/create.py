@@ -184,7 +184,7 @@ def is_being_filled(path: Path) -> bool:
     try:
         with _locked(path / UNFINISHED, fcntl.LOCK_EX):
             return False
-    except (BlockingIOError, FileNotFoundError):  # the latter: it has just finished
+    except BlockingIOError, FileNotFoundError:  # the latter: it has just finished
         return True
 
 

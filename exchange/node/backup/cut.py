@@ -8,7 +8,7 @@ such effect, until none is left. Work in flight at the cut is finished by the `s
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
@@ -39,8 +39,6 @@ from exchange.model.versions.stored_format import decode_stored
 from exchange.node.backup.layout import Backup, BackupError
 from exchange.node.backup.replay_engine import replay_engine
 from exchange.node.backup.restore import earliest_index
-
-T = TypeVar("T")
 
 _ACCOUNTS: Final = "accounts"
 """Stands for a namespace, with a key for each account id."""
@@ -88,7 +86,7 @@ class ShardTimeline:
         self.index, self.seq = last, engine.next_event_seq - 1
         self.cluster_id = backup.manifest.cluster_id
 
-    def get(self, namespace: str, key: str, kind: type[T]) -> T | None:
+    def get[T](self, namespace: str, key: str, kind: type[T]) -> T | None:
         """A record at the cut."""
         value = self.records[namespace].get(key)
         return None if value is None else _decoded(value, kind)
@@ -218,5 +216,5 @@ def _row_of(event: object) -> tuple[str, str, bytes | None] | None:
     return None
 
 
-def _decoded(value: bytes, kind: type[T]) -> T:
+def _decoded[T](value: bytes, kind: type[T]) -> T:
     return decode_stored("a shard record in the backup", value, kind, "use another backup")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -30,8 +30,6 @@ from storage.data_directory import DataDirectory
 from storage.encryption.files import copy_file
 from storage.event_layout import EventBatchRecord
 from storage.log_records import REPLAYABLE_KEY
-
-T = TypeVar("T")
 
 _WRITE_BYTES: Final = 4 << 20
 
@@ -165,7 +163,7 @@ def _restore_log(backup: Backup, data: DataDirectory, first: int, last: int) -> 
             copy_file(path, data.archive_path / path.name, backup.cipher, data.journal.cipher)
 
 
-def _groups(rows: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
+def _groups[T](rows: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
     group: list[T] = []
     size = 0
     for row in rows:

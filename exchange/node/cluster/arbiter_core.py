@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import NoReturn, TypeVar
+from typing import NoReturn
 
 from exchange.engine.capture import Captured
 from exchange.engine.port import Engine
@@ -16,8 +16,6 @@ from exchange.rpc.ports import (
     NodeStatus,
     SnapshotResult,
 )
-
-T = TypeVar("T")
 
 
 class ArbiterCore:
@@ -113,7 +111,7 @@ class ArbiterCore:
         """There is nothing to read."""
         self._refuse()
 
-    async def query(self, read: Callable[[Engine], T]) -> T:
+    async def query[T](self, read: Callable[[Engine], T]) -> T:
         """Refused."""
         self._refuse()
 

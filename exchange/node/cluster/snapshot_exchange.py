@@ -40,7 +40,7 @@ class SnapshotExchange:
         """One chunk; b"" if the snapshot was deleted meanwhile, or is damaged."""
         try:
             return self._data.snapshots.read_chunk(log_index, chunk)
-        except (EntryNotFoundError, CorruptionError):
+        except EntryNotFoundError, CorruptionError:
             return b""
 
     def store_chunk(self, log_index: int, chunk: int, data: bytes) -> None:

@@ -22,7 +22,7 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from exchange.engine.capture import Captured, SnapshotBytes
 from exchange.engine.port import Engine
@@ -87,7 +87,6 @@ from exchange.sequencer.ports import PRIMARY, Clock, LogView, ReplicatedLog
 from exchange.sequencer.sequencer import QueueLimits, Sequencer
 from exchange.sequencer.submission import Submission, lowers_risk
 
-T = TypeVar("T")
 FirstCommands = Callable[[EpochStarted, int, int, list[Fork] | None], list[Command]]
 """As `ForkDecision.first_commands`."""
 
@@ -438,7 +437,7 @@ class MarketCore:
             parts = orders.owners, orders.counts
             one = Submission(body, count, done, failed, 0, orders.arrived_ns, parts)
             self._queue(one)
-        except (ClientFault, NotServing):
+        except ClientFault, NotServing:
             return False
         return True
 
@@ -471,7 +470,7 @@ class MarketCore:
             return True
         return self._feeds.allowed_delay_s(only_order_flow=False) < PAGE_S
 
-    async def query(self, read: Callable[[Engine], T]) -> T:
+    async def query[T](self, read: Callable[[Engine], T]) -> T:
         """Run `read` on the engine between two entries, on a thread of its own."""
         found = await self._loop.run_in_executor(self._queries, self._committer.query, read)
         self.catch_up()

@@ -5,9 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class CallbackQueue:
@@ -21,7 +19,7 @@ class CallbackQueue:
         self._calls: deque[tuple[Callable[[Any], None], Any]] = deque()
         self._is_due = False
 
-    def put(self, call: Callable[[T], None], argument: T) -> None:
+    def put[T](self, call: Callable[[T], None], argument: T) -> None:
         """Have the loop make a call; any thread."""
         self._calls.append((call, argument))
         if not self._is_due:

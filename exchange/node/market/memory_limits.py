@@ -64,5 +64,5 @@ def _numbers(path: Path) -> dict[str, int]:
 def _text(path: Path) -> str:
     try:
         return path.read_text(errors="replace")
-    except (FileNotFoundError, PermissionError):
+    except FileNotFoundError, PermissionError:
         return ""  # a container sees only part of the cgroup tree

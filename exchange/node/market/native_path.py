@@ -54,7 +54,9 @@ class MarketSettings(NamedTuple):
     cancel_codes: bytes = reports.CANCEL_CODES
     reject_codes: bytes = reports.REJECT_CODES
     reported_kinds: bytes = reports.REPORTED.flags
-    recalling_kinds: bytes = bytes(map(max, reports.NAMES.flags, reports.DAY_END.flags))
+    recalling_kinds: bytes = bytes(
+        map(max, reports.NAMES.flags, reports.DAY_END.flags, strict=True)
+    )
 
     @property
     def order_flow_kinds(self) -> bytes:

@@ -16,7 +16,7 @@ import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import Any, Final, ParamSpec, TypeVar
+from typing import Any, Final
 
 from exchange.cancellation import cancel_until_done
 from exchange.config.node_config import RetentionConfig
@@ -30,8 +30,6 @@ from storage.errors import CorruptionError
 
 log = logging.getLogger("lockstep.node")
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
 CHECK_PERIOD_S = 60.0
 """How often it looks whether something may go."""
@@ -188,7 +186,7 @@ class Pruner:
         self._log.delete_prefix(before)
         return time.monotonic() - began if self._log.first_index > first else 0.0
 
-    async def _do(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+    async def _do[**P, T](self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         call = partial(work, *args, **kwargs)
         return await asyncio.get_running_loop().run_in_executor(self._worker, call)
 

@@ -20,7 +20,7 @@ import logging
 import time
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from exchange.engine.capture import Capture, Captured, CaptureLost, HeldCapture, SnapshotBytes
 from exchange.engine.port import Engine, digest_of
@@ -36,13 +36,11 @@ NONE_TAKEN = (
     "when trading is quiet"
 )
 
-T = TypeVar("T")
-
 
 class EngineQuery(Protocol):
     """Runs a function on the engine between two entries, off the event loop thread."""
 
-    async def __call__(self, read: Callable[[Engine], T]) -> T:
+    async def __call__[T](self, read: Callable[[Engine], T]) -> T:
         """What `read` returns."""
 
 

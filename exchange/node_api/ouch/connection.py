@@ -200,7 +200,7 @@ class OuchConnection(asyncio.Protocol):
         if not self.is_waiting:
             try:
                 return self._admit(body, count)
-            except (Overloaded, NotServing):
+            except Overloaded, NotServing:
                 pass
             except ExchangeError as error:
                 return self.failed(error)

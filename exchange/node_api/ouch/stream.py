@@ -115,7 +115,7 @@ class SequencedStream:
         before = [one for one in found.checkpoints if not 0 < login.sequence < one[0]]
         self.number, self._seq = max(before, default=found.checkpoints[0])
 
-    async def replay(self) -> AsyncGenerator[list[bytes], None]:
+    async def replay(self) -> AsyncGenerator[list[bytes]]:
         """Pages of packets that end just below `number`, up to the present. Raises HistoryGone."""
         core = self._core
         if self.session.days_since and self.number == 1:

@@ -205,7 +205,7 @@ class ShardGuard:
             control = decode_record(CONTROLS, scope, value, MarketWideControl)
             rpc, handler = self._controls[control.rpc]
             request = rpc.request_class.FromString(control.request)
-        except (UnreadableRecord, DecodeError, KeyError):
+        except UnreadableRecord, DecodeError, KeyError:
             raise invalid("records", f"{CONTROLS}/{scope} is not a market-wide control") from None
         async with self.controlling:
             last = self._directory.records.decoded(CONTROLS, scope, MarketWideControl)

@@ -9,7 +9,7 @@ With `validate_only` nothing is logged: the engine says what would come of the c
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import Any, Protocol, TypedDict, TypeVar
+from typing import Any, Protocol, TypedDict
 
 from exchange.api.v1.common_pb2 import ResponseHeader
 from exchange.errors import ClientFault, InvariantViolation
@@ -45,9 +45,6 @@ class Acknowledgement(Protocol):
         """Where the command stands in the log."""
 
 
-A = TypeVar("A", bound=Acknowledgement)
-
-
 class AdminFields(TypedDict):
     """The fields that every admin command has: its idempotency key, and its operator."""
 
@@ -55,7 +52,7 @@ class AdminFields(TypedDict):
     operator: str
 
 
-def admin_rpc(
+def admin_rpc[A: Acknowledgement](
     response: type[A],
 ) -> Callable[
     [Callable[[Any, Any, AdminFields], Command]], Callable[[Any, Any, Call], Awaitable[A]]
@@ -87,7 +84,7 @@ class AdminSubmitter:
         operator = operator_of(call.principal)
         return AdminFields(request_id=identifier(request_id, "request_id"), operator=operator)
 
-    async def answer(self, command: Command, response: type[A]) -> A:
+    async def answer[A: Acknowledgement](self, command: Command, response: type[A]) -> A:
         """As `carry_out`, the response alone."""
         return (await self.carry_out(command, response))[0]
 
@@ -95,7 +92,7 @@ class AdminSubmitter:
         """Log a command without decoding its effects. Raises ClientFault if it was refused."""
         raise_if_refused(await self._core.submit(encode_command(command), 1))
 
-    async def carry_out(
+    async def carry_out[A: Acknowledgement](
         self,
         command: Command,
         response: type[A],
@@ -119,7 +116,9 @@ class AdminSubmitter:
         answer.poss_dup = outcome.poss_dup
         return answer, outcome
 
-    async def answer_with_seq(self, command: Command, response: type[A]) -> tuple[A, int]:
+    async def answer_with_seq[A: Acknowledgement](
+        self, command: Command, response: type[A]
+    ) -> tuple[A, int]:
         """As `answer`, with the seq of the acknowledgement; 0 for a retry."""
         try:
             outcome = await self._core.submit(encode_command(command), 1)

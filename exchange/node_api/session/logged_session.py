@@ -43,7 +43,7 @@ async def close_session(core: Core, shutdown: Shutdown, session_id: int, reason:
             await core.submit(body, 1)
         except Overloaded as error:
             await asyncio.sleep(error.retry_after_ms / 1000)
-        except (NotLeader, OutcomeUnknown):
+        except NotLeader, OutcomeUnknown:
             return
         except NotServing as error:  # else it has no lease, or no second copy, for a while
             if error.reason == "STOPPING" or shutdown.begun:

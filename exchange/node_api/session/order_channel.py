@@ -76,7 +76,7 @@ class OrderChannel:
         self._may_read, self._has_link = asyncio.Event(), asyncio.Event()
         self._is_tick_due = self._has_written = self._holds_requests = False
 
-    async def run(self, messages: AsyncIterator[bytes]) -> AsyncGenerator[bytes, None]:
+    async def run(self, messages: AsyncIterator[bytes]) -> AsyncGenerator[bytes]:
         """Answer the messages of a stream until it ends."""
         trunk = self._trunk
         self._refuse_unless_leading()
@@ -131,7 +131,7 @@ class OrderChannel:
 
     async def _write(
         self, ended: list[asyncio.Task[Any]], readers: Iterable[asyncio.Task[None]]
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Until a task has ended, and all that was admitted is answered."""
         trunk, is_settled = self._trunk, False
         while trunk.unanswered or not is_settled:

@@ -65,7 +65,7 @@ class OrderSession:
         self._may_read = asyncio.Event()
         self._may_read.set()
 
-    async def run(self, messages: AsyncIterator[bytes]) -> AsyncGenerator[bytes, None]:
+    async def run(self, messages: AsyncIterator[bytes]) -> AsyncGenerator[bytes]:
         """Answer the messages of a stream until it ends.
 
         Raises:

@@ -10,7 +10,7 @@ import ssl
 import time
 from collections import Counter
 from collections.abc import Callable
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from exchange.cancellation import cancel_until_done
 from exchange.protocols.fix import codec
@@ -32,8 +32,6 @@ COMP_ID = re.compile(r"[!-~](?:[ -~]{0,62}[!-~])?")
 PENDING_MAX = 256
 """Connections before logon. One more evicts the oldest of the address that has most."""
 
-User = TypeVar("User")
-
 
 class LogonRefusedError(Exception):
     """A FIX Logon is refused. The peer gets a Logout with this text, unless it is `silent`."""
@@ -43,7 +41,7 @@ class LogonRefusedError(Exception):
         self.silent = silent
 
 
-class AcceptorHost(Protocol[User]):
+class AcceptorHost[User](Protocol):
     """What a FIX acceptor needs from its owner: authentication, journal and application.
 
     The first two methods may raise LogonRefusedError.
@@ -61,7 +59,7 @@ class AcceptorHost(Protocol[User]):
         """Make the application. It may send once its `run` is called."""
 
 
-class Acceptor(Generic[User]):
+class Acceptor[User]:
     """A FIX acceptor: it takes connections, checks Logons and runs an application for each.
 
     `tolerance` gives that of a counterparty's CompID.

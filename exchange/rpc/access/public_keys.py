@@ -21,7 +21,7 @@ def _load(pem: str) -> ed25519.Ed25519PublicKey | rsa.RSAPublicKey:
     advice = "`openssl pkey -pubout -in PRIVATE.pem` writes one"
     try:
         key = serialization.load_pem_public_key(pem.encode(errors="replace"))
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         raise invalid("public_key", f"is no public key in PEM form; {advice}") from None
     if isinstance(key, ed25519.Ed25519PublicKey):
         return key
@@ -58,6 +58,6 @@ def is_signed(pem: str, payload: bytes, signature: str) -> bool:
             key.verify(signature_bytes, payload, padding.PKCS1v15(), hashes.SHA256())
         else:
             key.verify(signature_bytes, payload)
-    except (InvalidSignature, binascii.Error):
+    except InvalidSignature, binascii.Error:
         return False
     return True

@@ -7,11 +7,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from exchange.rpc.heartbeats import heartbeat_period_s
-
-T = TypeVar("T")
 
 
 class Idle(NamedTuple):
@@ -20,7 +18,7 @@ class Idle(NamedTuple):
     seq: int
 
 
-async def next_or_idle(
+async def next_or_idle[T](
     read: Callable[[], Awaitable[T]], last_seq: Callable[[], int], period_s: float
 ) -> T | Idle:
     """What `read` gives, or Idle after `period_s` without anything.

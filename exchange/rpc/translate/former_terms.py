@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from exchange.api.v1.common_pb2 import FormerTerms, Order
 from exchange.api.v1.ledger_service_pb2 import LedgerAmount
@@ -13,11 +12,12 @@ from exchange.feeds.refdata.directory import Directory
 from exchange.model.batches.excerpt import Excerpt
 from exchange.model.market.instrument import Instrument
 
-Row = TypeVar("Row", Trade, ExecutionReport, LedgerAmount, Order)
 Encode = Callable[[Excerpt, Directory], bytes]
 
 
-def with_former_terms(row: Row, directory: Directory, seq: int) -> Row:
+def with_former_terms[Row: (Trade, ExecutionReport, LedgerAmount, Order)](
+    row: Row, directory: Directory, seq: int
+) -> Row:
     """Add `former_terms` to a message if the instrument's terms differed at its event.
 
     Raises UnreadableRecord if those terms are lost.

@@ -25,7 +25,7 @@ def parcel_head(directory: Directory, command: ImportSymbol) -> MovedSymbol | No
         try:
             end = BEFORE_HEAD.size + BEFORE_HEAD.unpack_from(part.value)[1]
             head: MovedSymbol = PARCEL_LAYOUTS[0].decode(part.value[BEFORE_HEAD.size : end])
-        except (struct.error, CodecError):
+        except struct.error, CodecError:
             break
         return head
     return None

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 import sqlalchemy as sa
 
 from exchange.model.versions.stored_format import decode_stored
 from exchange.services.runtime.state.store import Store
-
-T = TypeVar("T")
 
 _ROWS = sa.table(
     "algos_archive", *(sa.column(name) for name in ("id", "topic", "time_ns", "document"))
@@ -51,11 +49,11 @@ class AlgoArchive:
         row = {"id": f"{topic}/{key}", "topic": topic, "time_ns": time_ns, "document": text}
         await self._store.write(lambda db: db.execute(_PUT, row).close())
 
-    async def get(self, topic: str, key: object, kind: type[T]) -> T | None:
+    async def get[T](self, topic: str, key: object, kind: type[T]) -> T | None:
         query = sa.select(_ROWS.c.document).where(_ROWS.c.id == f"{topic}/{key}")
         return next(iter(await self._read(query, kind)), None)
 
-    async def between(
+    async def between[T](
         self,
         topic: str,
         kind: type[T],
@@ -83,7 +81,7 @@ class AlgoArchive:
 
         return await self._store.write(move)
 
-    async def _read(self, query: Any, kind: type[T]) -> list[T]:
+    async def _read[T](self, query: Any, kind: type[T]) -> list[T]:
         what = "a row of algos_archive"
         return await self._store.read(
             lambda db: [decode_stored(what, text, kind) for text in db.scalars(query)]

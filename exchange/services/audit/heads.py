@@ -65,7 +65,7 @@ class PublicKey(SignedDocument, frozen=True):
         ):
             try:
                 scheme.from_public_bytes(key).verify(signature, message)
-            except (InvalidSignature, ValueError):
+            except InvalidSignature, ValueError:
                 raise NotAuthentic(f"the {name} signature is wrong") from None
 
 

@@ -58,7 +58,7 @@ def _parents(hashes: bytes) -> bytes:
     if FOLD is not None:
         return bytes(FOLD.parent_hashes(hashes))
     level = split(hashes)
-    return b"".join(map(node_hash, level[::2], level[1::2]))
+    return b"".join(map(node_hash, level[::2], level[1::2], strict=False))
 
 
 def peaks(subtrees: Subtrees, start: int, end: int) -> list[bytes]:

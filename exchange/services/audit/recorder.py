@@ -103,7 +103,7 @@ class AuditRecorder:
         try:
             while True:
                 await self._follow_events()
-        except (asyncio.CancelledError, Diverged):
+        except asyncio.CancelledError, Diverged:
             if not self._is_broken:
                 await self.flush()  # a node that stops too cannot send its access log again
             raise

@@ -9,7 +9,7 @@ from contextlib import aclosing, asynccontextmanager, contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from itertools import groupby
-from typing import Any, TypeVar
+from typing import Any
 
 import sqlalchemy as sa
 
@@ -44,7 +44,6 @@ from exchange.services.runtime.shard import LONG_PAGE_MS
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import BEHIND
 
-T = TypeVar("T")
 BACKLOG_BYTES = 128 << 20
 """Events read ahead. A backlog is applied in one transaction, which makes catching up cheap."""
 
@@ -155,7 +154,7 @@ class Bookkeeper:
     def _is_rebuilding(self) -> bool:
         return any(to.seq < self._required.get(n, 0) for n, to in self.positions.items())
 
-    async def look(self, work: Callable[[ClearingBooks], T]) -> T:
+    async def look[T](self, work: Callable[[ClearingBooks], T]) -> T:
         """Run `work`, which must change nothing, between two updates."""
         return await self.store.write(lambda db: work(self._attached(db)), only_reads=True)
 

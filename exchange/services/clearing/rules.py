@@ -147,7 +147,7 @@ def patched(rules: Rules, patch: str) -> Rules:
         raise invalid("rules", f"{error} (see docs/back-office/clearing.md){hint}") from None
     try:
         ZoneInfo(new.zone)
-    except (KeyError, ValueError, OSError):
+    except KeyError, ValueError, OSError:
         raise invalid("zone", f"{new.zone!r} is not a zone such as America/New_York") from None
     for currency in (new.tier_currency, *new.interest, *new.decimals):
         if not CURRENCY_PATTERN.fullmatch(currency):

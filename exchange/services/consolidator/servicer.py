@@ -67,7 +67,7 @@ class ConsolidatedServicer:
 
     async def SubscribeConsolidated(
         self, request: pb.SubscribeConsolidatedRequest, call: Call
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """A reader has no queue: each message is what changed since its last one."""
         (markets, depth), tape = self._chosen(request), self._tape
         seen = request.start_seq - 1 if request.start_seq else tape.seq

@@ -28,7 +28,7 @@ class FixSessionSchedule:
         first, last, start, end_day, end, zone = found.groups()
         try:
             self._zone = ZoneInfo(zone if zone and zone.upper() != "UTC" else "UTC")
-        except (ZoneInfoNotFoundError, ValueError, OSError):
+        except ZoneInfoNotFoundError, ValueError, OSError:
             raise ValueError(f"unknown time zone {zone!r}; use one like America/New_York") from None
         self._first_day = _day(first) if first else 0
         self._more_days = (_day(last or first) - self._first_day) % 7 if first else 6

@@ -6,7 +6,7 @@ The manual custodian has no class here, because staff act in its place.
 from __future__ import annotations
 
 import uuid
-from typing import Annotated, Literal, Protocol, TypeVar
+from typing import Annotated, Literal, Protocol
 
 import aiohttp
 import msgspec
@@ -19,7 +19,6 @@ from exchange.services.funding.payment import Payment, digest
 from exchange.services.runtime import Context
 from exchange.services.runtime.outbound.webhooks import TIMEOUT_S, Signer, check_url
 
-T = TypeVar("T")
 ANSWER_BYTES_MAX = 16_384
 UNKNOWN_INSTRUCTION = frozenset({400, 404, 405, 422, 501})
 """The HTTP statuses by which a custodian says that it lacks an optional instruction."""
@@ -213,7 +212,7 @@ class HttpCustodian:
         except ClientFault as error:
             raise CustodyUnavailable(self._name, error.message) from error
 
-    async def _post(self, answer_type: type[T], **fields: str) -> T:
+    async def _post[T](self, answer_type: type[T], **fields: str) -> T:
         body = msgspec.json.encode(fields)
         answer = b""
         headers = {

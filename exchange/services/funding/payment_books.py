@@ -20,7 +20,7 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 import msgspec
 import sqlalchemy as sa
@@ -59,7 +59,6 @@ from exchange.services.runtime.personal_data import protect
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import StoreWentBack
 
-T = TypeVar("T")
 START = "start"
 """The key of a record that is older than every booking. Reading the log starts there."""
 
@@ -129,7 +128,7 @@ class PaymentBooks:
         ctx.spawn(self._follow_log(start))
         self.in_use.set()
 
-    async def exclusively(self, work: Callable[[], Awaitable[T]]) -> T:
+    async def exclusively[T](self, work: Callable[[], Awaitable[T]]) -> T:
         """Run `work` under the lock on all payments.
 
         Once begun it runs to its end, even if the caller is cancelled.

@@ -7,7 +7,7 @@ import time
 from collections.abc import AsyncIterator, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import TYPE_CHECKING, Annotated, Any, TypeVar
+from typing import TYPE_CHECKING, Annotated, Any
 
 import msgspec
 
@@ -27,7 +27,6 @@ from exchange.services.runtime.shard import LONG_PAGE_MS
 if TYPE_CHECKING:
     from exchange.services.history.writer import HistoryWriter
 
-T = TypeVar("T")
 
 LINGER_MS = LONG_PAGE_MS
 RETRY_S = 2.0
@@ -171,7 +170,7 @@ class HistoryServicer:
             self._ctx.alarm("store", "")
             self._wanted.clear()
 
-    async def _persist(self, work: Callable[..., T], *args: Any) -> T:
+    async def _persist[T](self, work: Callable[..., T], *args: Any) -> T:
         while True:
             try:
                 return await asyncio.get_running_loop().run_in_executor(self._thread, work, *args)
@@ -226,7 +225,7 @@ def _authorize(table: str, call: Call) -> None:
         require(call.principal, Permission.AUDIT_READ)
 
 
-async def _served(read: Callable[[str], T], name: str) -> T:
+async def _served[T](read: Callable[[str], T], name: str) -> T:
     try:
         return await asyncio.to_thread(read, name)
     except OSError as error:

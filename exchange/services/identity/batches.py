@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 import sqlalchemy as sa
 
 from exchange.services.runtime.state.bulk import insert
 
-T = TypeVar("T")
 KEYS_AT_ONCE = 500
 
 
-def chunks(items: Sequence[T]) -> Iterator[Sequence[T]]:
+def chunks[T](items: Sequence[T]) -> Iterator[Sequence[T]]:
     """Parts that are short enough for an IN list."""
     return (items[at : at + KEYS_AT_ONCE] for at in range(0, len(items), KEYS_AT_ONCE))
 

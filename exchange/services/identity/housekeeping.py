@@ -7,7 +7,6 @@ import time
 from collections.abc import AsyncIterator, Iterable
 from contextlib import suppress
 from functools import partial
-from typing import TypeVar
 
 import msgspec
 import sqlalchemy as sa
@@ -71,7 +70,6 @@ KEPT_S = 30 * 86_400
 
 SIGN_INS_KEPT_S = 365 * 86_400
 SLICE = 200
-T = TypeVar("T")
 
 
 class _Expiring(msgspec.Struct):
@@ -203,7 +201,7 @@ async def _drop_expired(ctx: Context[Config], store: Store, now: float) -> None:
         await store.execute(expired, is_routine=True)
 
 
-async def _slowly(items: Iterable[T]) -> AsyncIterator[T]:
+async def _slowly[T](items: Iterable[T]) -> AsyncIterator[T]:
     for count, item in enumerate(list(items), 1):
         yield item
         if count % SLICE == 0:

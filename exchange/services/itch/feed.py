@@ -99,7 +99,9 @@ class ItchFeed:
         numbers = (one.instrument_id for one in directory.instruments())
         phases = [PhaseChanged(number, directory.phase(number), 0, "", "") for number in numbers]
         batch = encode_batch(0, 0, 1, [encode_event(event, 0) for event in phases])
-        controls = bytes(map(max, self._CONTROLS.flags, kinds_of(TradingDayChanged).flags))
+        controls = bytes(
+            map(max, self._CONTROLS.flags, kinds_of(TradingDayChanged).flags, strict=True)
+        )
         return NativeEncoding(controls, self._options, self._queues.save(), batch)
 
     def snapshot(self) -> bytes:

@@ -106,7 +106,7 @@ class Receiver:
         """Whether the next message is known to be missing."""
         return bool(self._arbiter.missing(1))
 
-    async def messages(self) -> AsyncGenerator[list[bytes], None]:
+    async def messages(self) -> AsyncGenerator[list[bytes]]:
         """Lists of ITCH messages. Raises FeedLost."""
         with ExitStack() as self._sockets:
             for line in self._lines:
@@ -252,7 +252,7 @@ class Receiver:
 
 
 async def _read(reader: asyncio.StreamReader) -> bytes:
-    async with asyncio.timeout(soup.SILENCE_S):  # wait_for can swallow a cancellation in 3.11
+    async with asyncio.timeout(soup.SILENCE_S):
         return await reader.read(1 << 16)
 
 

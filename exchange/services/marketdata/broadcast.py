@@ -87,7 +87,7 @@ class Broadcast:
         *,
         variant: Hashable = None,
         seen: int = NOTHING_SEEN,
-    ) -> AsyncGenerator[bytes, None]:
+    ) -> AsyncGenerator[bytes]:
         """Encoded messages and heartbeats. `variant` is whatever else `changes` depends on."""
         loop = asyncio.get_running_loop()
         question = response, tuple(instrument_ids), variant

@@ -19,7 +19,7 @@ def after_catch_up(live: LiveFeed, method: MethodDescriptor, handler: Handler) -
         await live.catch_up()
         return await handler(request, call)
 
-    async def stream(request: Any, call: Call) -> AsyncGenerator[Any, None]:
+    async def stream(request: Any, call: Call) -> AsyncGenerator[Any]:
         await live.catch_up()
         live.hurry()  # the present pause was chosen without this subscriber
         async with aclosing(handler(request, call)) as messages:

@@ -19,7 +19,7 @@ def own_symbols_only(shards: ShardMap, method: MethodDescriptor, handler: Handle
         for symbol in (getattr(request, "symbol", ""), *getattr(request, "symbols", ())):
             shards.refuse_elsewhere(symbol.upper())
 
-    async def checked(request: Any, stream: Any) -> AsyncGenerator[Any, None]:
+    async def checked(request: Any, stream: Any) -> AsyncGenerator[Any]:
         async with aclosing(stream):
             async for message in stream:
                 check(request)

@@ -5,11 +5,9 @@ from __future__ import annotations
 import heapq
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import groupby, islice
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import sqlalchemy as sa
-
-T = TypeVar("T")
 
 SCAN_MAX = 5_000
 """Entries that a page looks at, if a filter is not part of the index."""
@@ -67,7 +65,7 @@ def in_order(
         count = min(4 * count, _ROWS_MAX)
 
 
-def read_page(
+def read_page[T](
     ranges: Iterable[Iterable[Entry]],
     window: PageWindow,
     load: Callable[[Sequence[Entry]], Iterable[T | None]],

@@ -18,7 +18,7 @@ JOINED_BYTES = 8 << 20
 """A page of this size takes no further one. A longer transaction rewrites fewer blocks."""
 
 
-async def joined(pages: AsyncGenerator[Page, None]) -> AsyncGenerator[Page, None]:
+async def joined(pages: AsyncGenerator[Page]) -> AsyncGenerator[Page]:
     """Read pages ahead and join them, in order. An error is raised after the pages before it."""
     queue: asyncio.Queue[Page | Exception] = asyncio.Queue(PAGES_AHEAD)
 

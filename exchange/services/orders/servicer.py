@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 from weakref import WeakValueDictionary
 
 import sqlalchemy as sa
@@ -34,8 +34,6 @@ from exchange.services.orders.shard_reads import INCOMPLETE
 from exchange.services.orders.venue_rows import Asked, attach_copies
 from exchange.services.runtime import Context, Shard, lookups
 from exchange.services.runtime.state.store import Store
-
-T = TypeVar("T")
 
 RETRY_S = 0.01
 
@@ -102,7 +100,7 @@ class OrderHistoryServicer:
         """What forks took back, also of members and accounts that they took back."""
         return await self._answer(self._list_lost, request, call)
 
-    async def _answer(
+    async def _answer[T](
         self, attempt: Callable[[Any, _Query], Awaitable[T]], request: Any, call: Call
     ) -> T:
         """Begin again if an instrument changed or moved on another shard during the read."""
@@ -213,7 +211,7 @@ class OrderHistoryServicer:
                 row.fork_time.FromNanoseconds(fork.fork_ts_ns)
         return page
 
-    async def _page(
+    async def _page[T](
         self,
         query: _Query,
         request: Any,
@@ -240,7 +238,7 @@ class OrderHistoryServicer:
             page.next_page_token = tokens.encode_page_token(ts_ns, *filters, name=str(tie))
         return page  # type: ignore[no-any-return]
 
-    async def _read(self, query: _Query, work: Callable[[sa.Connection], T]) -> T:
+    async def _read[T](self, query: _Query, work: Callable[[sa.Connection], T]) -> T:
         """A caller gets one of the store's threads at a time, so it cannot crowd out others."""
         who, loop = query.call.principal, asyncio.get_running_loop()
         patience_s = 2 * self._ctx.config.wait_ms / 1000  # in case the loop ends first

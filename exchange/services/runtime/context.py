@@ -10,7 +10,7 @@ from collections.abc import AsyncGenerator, Coroutine, Mapping, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Generic, Literal, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from prometheus_client import CollectorRegistry
 
@@ -62,9 +62,6 @@ if TYPE_CHECKING:
     from exchange.services.runtime.state.store import Migration, Store
     from exchange.services.runtime.state.store_rewind import Rewinder
 
-C = TypeVar("C")
-T = TypeVar("T")
-
 
 class ProcessResources(NamedTuple):
     """The connections, reference data and credentials that a process's services share."""
@@ -79,7 +76,7 @@ class ProcessResources(NamedTuple):
     traces: OrderTraces | None = None
 
 
-class Context(Clients, Generic[C]):
+class Context[C](Clients):
     """What the runtime gives a running service: configuration, clients, events and stores.
 
     It is the argument of a service's `run`. Event loop thread only.
@@ -227,7 +224,7 @@ class Context(Clients, Generic[C]):
         await asyncio.to_thread(self.notices.remove, redact(text))
         self._noticed.set()
 
-    def spawn(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def spawn[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Run a task that ends with the service, and whose exception restarts the service."""
         task = asyncio.create_task(work)
         self._tasks.add(task)
@@ -383,19 +380,17 @@ class Context(Clients, Generic[C]):
         if kind == "login":
             self._link.access_due.set()
 
-    def access_events(self, after: Mapping[str, int]) -> AsyncGenerator[list[AccessEvent], None]:
+    def access_events(self, after: Mapping[str, int]) -> AsyncGenerator[list[AccessEvent]]:
         """Pages of all nodes' access logs. `after` maps `log_id` to the last `number` stored."""
         return read_access_events(self._link, after)
 
-    def packed_access_events(
-        self, after: Mapping[str, int]
-    ) -> AsyncGenerator[PackedAccessEvents, None]:
+    def packed_access_events(self, after: Mapping[str, int]) -> AsyncGenerator[PackedAccessEvents]:
         """As `access_events`, without an object per event."""
         return read_packed_access_events(self._link, after)
 
     def access_messages(
         self, after: Mapping[str, int]
-    ) -> AsyncGenerator[SubscribeAccessEventsResponse, None]:
+    ) -> AsyncGenerator[SubscribeAccessEventsResponse]:
         """As `packed_access_events`, with each node's name and run, also while it has no events."""
         return read_access_messages(self._link, after)
 

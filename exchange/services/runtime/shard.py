@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
 from contextlib import aclosing
 from functools import lru_cache
-from typing import Any, TypeVar
+from typing import Any
 
 from exchange.cancellation import cancel_until_done
 from exchange.client import (
@@ -41,8 +41,6 @@ from exchange.services.runtime.cluster.live_feed import LiveFeed
 from exchange.services.runtime.cluster.reference_data import take_snapshot
 from exchange.services.runtime.cluster.shard_logs import ShardConnection
 from exchange.services.runtime.history.backfill import stored_pages
-
-T = TypeVar("T")
 
 CLIENTS_CACHED = 4096
 LONG_PAGE_MS = 250
@@ -224,7 +222,7 @@ class Shard(Clients):
         message = f"shard {self.name} is unavailable; see `exctl shard list`"
         return UnavailableError(Fault("UNAVAILABLE", "SHARD_UNAVAILABLE", message))
 
-    async def if_up(self, work: Coroutine[Any, Any, T]) -> T | None:
+    async def if_up[T](self, work: Coroutine[Any, Any, T]) -> T | None:
         """The result of some work that needs this shard; None as soon as it is down."""
         return await while_up([self], work)
 
@@ -274,7 +272,7 @@ class Shard(Clients):
         only: Kinds | None = None,
         quiet_ms: int = 0,
         live: LiveFeed | None = None,
-    ) -> AsyncGenerator[Page, None]:
+    ) -> AsyncGenerator[Page]:
         """Every batch after a position, once and in order, through failovers and outages.
 
         The services of a process share the batches, which they must not change. Events that the
@@ -311,7 +309,7 @@ class Shard(Clients):
             del self._progress[cursor]
             self._awaited_seqs.pop(cursor, None)
 
-    async def linked_events(self, live: LiveFeed) -> AsyncGenerator[tuple[str, Page], None]:
+    async def linked_events(self, live: LiveFeed) -> AsyncGenerator[tuple[str, Page]]:
         """The pages of one event link to the primary, from now on, each with the cluster's id.
 
         The first is empty. There are none without a link, and they may be ahead of `directory`.
@@ -334,7 +332,7 @@ class Shard(Clients):
         linger_ms: int,
         prefer: str,
         live: LiveFeed | None,
-    ) -> AsyncGenerator[Page, None]:
+    ) -> AsyncGenerator[Page]:
         while True:
             if live is None:
                 stream = self._stream.pages(cursor, kinds, linger_ms, prefer)
@@ -354,9 +352,7 @@ class Shard(Clients):
                 if cursor.position == pruned:
                     raise
 
-    async def _pruned_pages(
-        self, cursor: EventCursor, kinds: Kinds | None
-    ) -> AsyncGenerator[Page, None]:
+    async def _pruned_pages(self, cursor: EventCursor, kinds: Kinds | None) -> AsyncGenerator[Page]:
         start, outage = cursor.position, None
         try:
             own = self._link.instance if self._service == "history" else ""
@@ -408,7 +404,7 @@ def _diverged(position: Position) -> Diverged:
     return Diverged(Fault("FAILED_PRECONDITION", "HISTORY_DIVERGED", message))
 
 
-async def while_up(shards: Sequence[Shard], work: Coroutine[Any, Any, T]) -> T | None:
+async def while_up[T](shards: Sequence[Shard], work: Coroutine[Any, Any, T]) -> T | None:
     """The result of some work that needs these shards; None as soon as one is down."""
     if not shards[0].name:
         return await work

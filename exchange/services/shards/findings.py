@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from exchange.client import AsyncClient
 from exchange.feeds.refdata.records import decode_record
 from exchange.model.store.shard_moves import LostTransfer
 
-T = TypeVar("T")
 Action = Callable[[], Awaitable[object]]
 Shards = Mapping[str, AsyncClient]
 """A client for each shard, home first."""
@@ -34,14 +33,14 @@ class Discrepancy(NamedTuple):
     accept: Action | None = None
 
 
-class VersionedValue(NamedTuple, Generic[T]):
+class VersionedValue[T](NamedTuple):
     """A replicated record's decoded value, and its version."""
 
     value: T
     version: int
 
 
-async def read_all(
+async def read_all[T](
     shard: AsyncClient, namespace: str, kind: type[T]
 ) -> dict[str, VersionedValue[T]]:
     """The records of a namespace. Raises ClientError and UnreadableRecord."""

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from exchange.services.runtime import Context, Shard, lookups
 from exchange.services.runtime.history.duck import literal
@@ -30,7 +30,6 @@ from exchange.services.surveillance.ranking.workspace import (
 )
 from exchange.services.surveillance.shard_history import read_history
 
-T = TypeVar("T")
 INTERRUPT_S = 0.05
 ACCOUNTS_PER_TURN = 1000
 
@@ -133,7 +132,7 @@ class HistoryWork:
             )
         return queries
 
-    async def _run(self, work: Callable[[], T]) -> T:
+    async def _run[T](self, work: Callable[[], T]) -> T:
         """A cancellation interrupts the query, and waits until the database is free to close."""
         running = asyncio.ensure_future(asyncio.to_thread(work))
         try:

@@ -70,7 +70,7 @@ class RemoteWatch:
         while self._answers:
             self._answers.popleft().set_result(None)
 
-    async def reports(self) -> AsyncGenerator[Report, None]:
+    async def reports(self) -> AsyncGenerator[Report]:
         while True:
             self._outgoing.put_nowait(wire.Next())
             report = await self._next_report()

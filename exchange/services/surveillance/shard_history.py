@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from exchange.errors import ClientFault
 from exchange.services.runtime import Shard
@@ -12,11 +12,10 @@ from exchange.services.runtime.peers.history_reading import HistoryBehind, with_
 if TYPE_CHECKING:
     from exchange.services.runtime.history.archive import HistoryArchive
 
-T = TypeVar("T")
 ATTEMPTS = 6
 
 
-async def read_history(shard: Shard, until_ns: int, work: Callable[[HistoryArchive], T]) -> T:
+async def read_history[T](shard: Shard, until_ns: int, work: Callable[[HistoryArchive], T]) -> T:
     """As `with_archive`. A history that is behind is asked again, and each time waits a while."""
     attempts_left = ATTEMPTS
     while True:

@@ -72,7 +72,7 @@ class Score(NamedTuple):
 class Watch(Protocol):
     """The detectors of one shard, in this process or another."""
 
-    def reports(self) -> AsyncGenerator[Report, None]:
+    def reports(self) -> AsyncGenerator[Report]:
         """Their findings in log order. They stand still until the next report is asked for."""
 
     async def save(self) -> bytes:
@@ -108,7 +108,7 @@ class ShardWatch:
         if state.edition is None:
             monitor.set_edition(shard.directory.edition)
 
-    async def reports(self) -> AsyncGenerator[Report, None]:
+    async def reports(self) -> AsyncGenerator[Report]:
         async with aclosing(self._shard.events(self._position, linger_ms=LINGER_MS)) as pages:
             async for page in pages:
                 for part, arriving in _before_arrivals(page, self._position):

@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import aclosing, suppress
 from functools import partial
 from operator import methodcaller
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 import sqlalchemy as sa
@@ -42,7 +42,6 @@ from exchange.services.surveillance.shard_watch import LINGER_MS as LINGER_MS  #
 from exchange.services.surveillance.shard_watch import SCORES_MAX, Report, Score, Watch
 from exchange.services.surveillance.thresholds import HORIZON_S
 
-T = TypeVar("T")
 CHECKPOINT_S = 30.0
 RETRY_S = 5.0
 IMPORT_S = 0.5
@@ -187,7 +186,7 @@ class LiveSurveillance:
                 return
             await asyncio.sleep(POLL_S)
 
-    async def _ask(
+    async def _ask[T](
         self, number: int, question: Callable[[Watch], Awaitable[T]], asking: Shard | None = None
     ) -> T:
         """Put a question to a shard's detectors, through handovers.

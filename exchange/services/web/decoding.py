@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable
 from decimal import Decimal
 from enum import IntEnum
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any
 from urllib.parse import parse_qsl
 
 import msgspec
@@ -37,7 +37,6 @@ Id = Annotated[int, msgspec.Meta(ge=1, le=(1 << 63) - 1)]
 Count = Annotated[int, msgspec.Meta(ge=0, le=(1 << 31) - 1)]
 Limit = Annotated[int, msgspec.Meta(ge=1, le=1000)]
 ClientId = Annotated[str, msgspec.Meta(pattern="^[ -~]{0,36}$", description="Idempotency key")]
-Shape = TypeVar("Shape", bound=msgspec.Struct)
 
 _NESTED = frozenset({dict, list})
 _JSON = msgspec.json.Decoder(float_hook=Decimal)
@@ -126,7 +125,9 @@ def form_fields(text: str) -> dict[str, Any]:
     return fields
 
 
-def convert(fields: dict[str, Any], shape: type[Shape], *, strict: bool = False) -> Shape:
+def convert[Shape: msgspec.Struct](
+    fields: dict[str, Any], shape: type[Shape], *, strict: bool = False
+) -> Shape:
     """Validate fields against a struct. Unless `strict`, numbers and booleans may be strings."""
     try:
         return msgspec.convert(fields, shape, strict=strict)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncGenerator, Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, TypeVar, get_type_hints
+from typing import Any, get_type_hints
 
 import msgspec
 from aiohttp import web
@@ -19,8 +19,7 @@ from exchange.services.web.problems import Problem, problem_of
 from exchange.services.web.streaming.peer import WebSocketPeer
 from exchange.services.web.streaming.topic import Topic, TopicSource, TopicUpdate
 
-Updates = AsyncGenerator[TopicUpdate, None]
-Producer = TypeVar("Producer", bound=Callable[[Call, Any, Topic], Updates])
+Updates = AsyncGenerator[TopicUpdate]
 
 
 @dataclass(frozen=True)
@@ -36,7 +35,7 @@ class Channel:
 CHANNELS: dict[str, Channel] = {}
 
 
-def channel(
+def channel[Producer: Callable[[Call, Any, Topic], Updates]](
     name: str, permission: Permission, *, conflate: bool = True
 ) -> Callable[[Producer], Producer]:
     """Serve `async def produce(call, params, topic)`, a generator of Updates.

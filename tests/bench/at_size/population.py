@@ -55,7 +55,7 @@ def message(size, number):
     while len(orders) < MESSAGE:
         first = 100 * chance.randrange(1, size.instruments) + number % 10
         accounts = chance.sample(range(first, first + 100, 10), 10)
-        orders += map(_order, _MIX, accounts)
+        orders += map(_order, _MIX, accounts, strict=False)
     return orders
 
 

@@ -252,7 +252,7 @@ def admitted_commands(submissions: list[Submission]) -> list[int]:
 def taken(admit: Callable[[Submission], None], one: Submission) -> bool:
     try:
         admit(one)
-    except (ClientFault, Overloaded):
+    except ClientFault, Overloaded:
         return False
     return True
 

@@ -124,7 +124,7 @@ def test_a_missing_or_mismatched_program_gives_the_command(tmp_path, text, messa
 
 
 def test_the_command_names_the_source_of_this_package(tmp_path, monkeypatch):
-    (wheel := tmp_path / "lockstep_exchange-0.6.0-cp311-cp311-linux_x86_64.whl").touch()
+    (wheel := tmp_path / "lockstep_exchange-0.6.0-cp314-cp314-linux_x86_64.whl").touch()
     monkeypatch.setattr(metadata, "distribution", lambda _: metadata.PathDistribution(tmp_path))
     origins = {
         "git+file:///r@abc": {"url": "file:///r", "vcs_info": {"vcs": "git", "commit_id": "abc"}},

@@ -296,7 +296,7 @@ def test_e7_an_entry_near_the_message_size_breaks_the_bare_sender(clock: Clock) 
         bare.submit(bare.elect(), b"x" * (size - 1))
         try:
             bare.run(0.3)
-        except (pickle.UnpicklingError, EOFError, TypeError, ValueError):
+        except pickle.UnpicklingError, EOFError, TypeError, ValueError:
             failures += 1
     assert failures > 10
 

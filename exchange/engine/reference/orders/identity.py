@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 from msgspec.structs import replace
 
 from exchange.engine.reference.book.order import IdKey, Order
@@ -14,15 +12,15 @@ from exchange.model.event import EventKind
 from exchange.model.orders.identity import AMBIGUOUS, former_id_key, id_key
 from exchange.model.versions.rules_version import RULES_10
 
-Named = TypeVar("Named", NewOrder, CancelOrder, ReplaceOrder, MassCancel)
-
 
 def key_of(command: NewOrder | CancelOrder | ReplaceOrder | MassCancel) -> IdKey:
     """A command's own client order id."""
     return command.member_id, command.cl_ord_id, command.id_scope
 
 
-def scoped(state: State, command: Named, origin: Origin) -> Named:
+def scoped[Named: (NewOrder, CancelOrder, ReplaceOrder, MassCancel)](
+    state: State, command: Named, origin: Origin
+) -> Named:
     """The command in its independent account's scope, unless it names another.
 
     A retry of what was first sent before the account became independent stays a retry, and an id

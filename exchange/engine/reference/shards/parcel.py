@@ -227,7 +227,7 @@ def unpack_with_annex(data: bytes, rules_version: int) -> tuple[Parcel, ParcelAn
                 if at > len(data):
                     return None
                 lists[-1].append(layout.decode(data, start, at, max(rules_version, RULES_10)))
-    except (struct.error, CodecError):
+    except struct.error, CodecError:
         return None
     if len(lists[0]) != 1:
         return None

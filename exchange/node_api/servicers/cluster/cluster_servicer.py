@@ -178,7 +178,7 @@ def _deposition(deposition: Deposition) -> pb.Deposition:
 def _describe_alarms(nodes: Sequence[pb.NodeStatus], own_names: Sequence[str]) -> None:
     """Of another node, this one only knows that it has no link to it."""
     for own in nodes[:1]:
-        own.raised_alarms.extend(map(raised_by_node, own_names, own.alarms))
+        own.raised_alarms.extend(map(raised_by_node, own_names, own.alarms, strict=False))
     for peer in nodes[1:]:
         peer.raised_alarms.extend(raised_by_node("no-link", text) for text in peer.alarms)
 

@@ -6,12 +6,14 @@ from exchange.errors import ClientFault
 from exchange.model.money.risk_command import AdjustCash
 from exchange.model.reject import RejectReason
 from exchange.model.store.shard_transfer import MoveFunds
-from exchange.node_api.servicers.admin_submitter import A, AdminSubmitter
+from exchange.node_api.servicers.admin_submitter import Acknowledgement, AdminSubmitter
 from exchange.rpc.ports import Core
 from exchange.rpc.translate.risk import withdrawal_figures
 
 
-async def answer_debit(core: Core, command: AdjustCash | MoveFunds, response: type[A]) -> A:
+async def answer_debit[A: Acknowledgement](
+    core: Core, command: AdjustCash | MoveFunds, response: type[A]
+) -> A:
     """Raises ClientFault, with the account's figures unless the engine names another cause."""
     try:
         return await AdminSubmitter(core).answer(command, response)

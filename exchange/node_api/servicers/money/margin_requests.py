@@ -13,7 +13,7 @@ from exchange.model.enums import Standing
 from exchange.model.market.instrument import Account
 from exchange.model.money.perpetual import MoveMargin, SetLeverage, SetPositionMode
 from exchange.model.wire.codec import encode_command
-from exchange.node_api.servicers.admin_submitter import A, AdminFields, AdminSubmitter
+from exchange.node_api.servicers.admin_submitter import Acknowledgement, AdminFields, AdminSubmitter
 from exchange.rpc.access.principal import EVERY_MEMBER, readable_member_id
 from exchange.rpc.call import Call
 from exchange.rpc.ports import Core
@@ -70,7 +70,7 @@ class MarginRequests:
         scoped = f"margin {account.account_id} {bool(who.operator)} {request.request_id}"
         return AdminFields(request_id=sha256(scoped.encode()).hexdigest()[:32], operator=who.name)
 
-    async def submit(
+    async def submit[A: Acknowledgement](
         self,
         command: SetLeverage | MoveMargin | SetPositionMode,
         response: type[A],

@@ -5,7 +5,6 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Sequence
 from functools import partial
-from typing import TypeVar
 
 from exchange.api.v1 import risk_service_pb2 as pb
 from exchange.engine.perpetual_views import PerpetualPositionView
@@ -54,8 +53,6 @@ RECALLS = 4
 
 HOLDINGS_A_PAGE = 1000
 """A page of portfolios ends behind the account that reaches it: about 200 KB."""
-
-Revision = TypeVar("Revision", pb.BustTradeResponse, pb.CorrectTradeResponse)
 
 
 class RiskServicer:
@@ -267,7 +264,7 @@ class RiskServicer:
                 return found, sides, account_id if place < len(account_ids) else 0
         return found, sides, 0
 
-    async def _revise(
+    async def _revise[Revision: (pb.BustTradeResponse, pb.CorrectTradeResponse)](
         self, command: c.BustTrade | c.CorrectTrade, response: type[Revision], *, checks: bool
     ) -> Revision:
         """Bust or correct, or refuse what the engine would refuse now."""
@@ -279,7 +276,7 @@ class RiskServicer:
                     raise
         raise refusal(RejectReason.TRADE_RETIRED, str(command.trade_id))
 
-    async def _revise_once(
+    async def _revise_once[Revision: (pb.BustTradeResponse, pb.CorrectTradeResponse)](
         self, command: c.BustTrade | c.CorrectTrade, response: type[Revision], *, checks: bool
     ) -> Revision:
         await recall(self._core, command.trade_id)

@@ -38,7 +38,7 @@ ACCESS_PAGE_NATIVE = 8192
 ANNOUNCE_S = 5.0
 """How long a stop waits for a reader of the access log, whose standby may be taking over."""
 
-Replay = Callable[[pb.SubscribeEventsRequest], AsyncGenerator[pb.SubscribeEventsResponse, None]]
+Replay = Callable[[pb.SubscribeEventsRequest], AsyncGenerator[pb.SubscribeEventsResponse]]
 """The archived events after a position."""
 
 

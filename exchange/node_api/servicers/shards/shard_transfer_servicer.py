@@ -7,7 +7,7 @@ import hashlib
 import secrets
 from collections.abc import Callable
 from itertools import islice, takewhile
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 from msgspec.structs import replace
@@ -55,8 +55,6 @@ from exchange.rpc.translate.missed_halts import parcel_head, with_missed_halts
 from exchange.rpc.translate.money import cash_bound, cash_text
 from exchange.rpc.translate.named import named_account, named_instrument, named_member
 from exchange.rpc.translate.page_token import decode_named_token, encode_page_token, page_size
-
-T = TypeVar("T")
 
 
 class ShardTransferServicer:
@@ -344,7 +342,7 @@ class ShardTransferServicer:
         if name not in others:
             raise invalid(field, f"{name[:40]!r} is not another shard: {', '.join(others)}")
 
-    def _page(
+    def _page[T](
         self, request: Any, where: tuple[str, str], kind: type[T], row: Callable[[str, T], Any]
     ) -> tuple[list[Any], str]:
         (namespace, prefix), size = where, page_size(request.page_size)

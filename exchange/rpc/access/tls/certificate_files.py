@@ -8,7 +8,6 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Callable, Sequence
-from typing import Generic, TypeVar
 
 from exchange.config.start_faults import PassingFault
 from exchange.config.watched_files import WatchedFiles
@@ -16,10 +15,9 @@ from exchange.errors import OperatorFault
 from exchange.rpc.access.tls.certificate_expiry import CertificateExpiry
 
 log = logging.getLogger("lockstep.gateway")
-T = TypeVar("T")
 
 
-class CertificateFiles(Generic[T]):
+class CertificateFiles[T]:
     """A TLS context or other value that is rebuilt whenever its certificate files change.
 
     Args:

@@ -89,7 +89,7 @@ class CcxtVenue:
                 order = await self._profile.find(self._client, symbol, child, known)
             except self._ccxt.OrderNotFound:
                 order = None
-            except (self._ccxt.ArgumentsRequired, self._ccxt.NotSupported):  # no retry would help
+            except self._ccxt.ArgumentsRequired, self._ccxt.NotSupported:  # no retry would help
                 return ChildOutcome(reject=UNVERIFIED)
             if order is None:
                 if known or time.time_ns() - child.sent_ns < GIVEN_UP_NS:

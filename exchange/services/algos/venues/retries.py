@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from exchange.client import OverloadedError, PermissionDeniedError, RefusedError
 from exchange.services.algos.config import Config
 from exchange.services.algos.venues.connector import VENUE_ERRORS
 from exchange.services.runtime import Context
 
-T = TypeVar("T")
 POLL_S = 0.25
 
 
@@ -22,7 +20,7 @@ def refusal_of(error: Exception) -> str:
     return error.reason if isinstance(error, RefusedError | PermissionDeniedError) else ""
 
 
-async def persist(ctx: Context[Config], what: str, attempt: Callable[[], Awaitable[T]]) -> T:
+async def persist[T](ctx: Context[Config], what: str, attempt: Callable[[], Awaitable[T]]) -> T:
     """Repeat an idempotent call until it succeeds, with an alarm meanwhile."""
     pause_s = 0.0
     while True:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
@@ -27,7 +27,6 @@ from exchange.services.clearing.risk import margin
 from exchange.services.clearing.settlement.instructions import instruction
 from exchange.services.runtime.peers.parties import Parties
 
-T = TypeVar("T")
 PAGE, PAGE_MAX = 1_000, 10_000
 LEGS_SHOWN = 5
 _STATUSES = ("open", "closed", "provisional", "instructed", "rejected", "failing")
@@ -48,7 +47,7 @@ def window(request: Any) -> tuple[int, int]:
     return decode_page_token(request.page_token), request.page_size or PAGE
 
 
-def page(request: Any, rows: Sequence[T]) -> tuple[Sequence[T], str]:
+def page[T](request: Any, rows: Sequence[T]) -> tuple[Sequence[T], str]:
     """A page by position, and the next token."""
     start, size = window(request)
     return rows[start : start + size], encode_page_token(start + size) if start + size < len(

@@ -7,7 +7,7 @@ import tempfile
 from collections.abc import Callable
 from functools import partial, partialmethod
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import sqlalchemy as sa
 from google.protobuf.text_format import MessageToString
@@ -45,7 +45,6 @@ from exchange.services.clearing.succession.preview import NO_LOSS, DefaultPrevie
 from exchange.services.runtime import Permission, allows
 from exchange.services.runtime.peers.parties import CCP, DEPOSITORY, VENUE, Parties, load_parties
 
-T = TypeVar("T")
 REPORTS_AT_ONCE = 2
 FAULTS_SHOWN = 10
 
@@ -66,7 +65,7 @@ class ClearingServicer:
         self._reports = asyncio.Semaphore(REPORTS_AT_ONCE)
         self._typesetting = asyncio.Lock()
 
-    async def _read(
+    async def _read[T](
         self, answer: Callable[[ClearingBooks, Any, QueryScope], T], request: Any, call: Call
     ) -> T:
         try:
@@ -410,7 +409,7 @@ class ClearingServicer:
                 raise invalid("content", str(fault).replace(f"{path}: ", "")) from None
         return pb.ReconcileFileResponse(breaks=breaks[:BREAKS_MAX], warnings=file.warnings)
 
-    async def _report(self, request: Any, call: Call, work: Callable[[AccountReport], T]) -> T:
+    async def _report[T](self, request: Any, call: Call, work: Callable[[AccountReport], T]) -> T:
         request.member = request.member or call.principal.member
 
         def read(db: sa.Connection) -> T:

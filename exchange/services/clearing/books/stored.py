@@ -5,16 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from functools import cache
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 import sqlalchemy as sa
 
 from exchange.model.versions.stored_format import Unreadable
 from exchange.services.clearing.books.tables import STATE, replace_kinds, replace_state
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 PAGE_ROWS = 2000
 _SEPARATOR = "\x1e"  # JSON cannot contain it
@@ -54,7 +51,7 @@ def _rows(db: sa.Connection, kind: str) -> Iterator[tuple[str, str]]:
         query = _page_query(PAGE_ROWS, is_first=False)
 
 
-class TrackedTable(dict[K, V]):
+class TrackedTable[K, V](dict[K, V]):
     """A dictionary of one kind of clearing record that tracks which keys must be saved.
 
     Change it with `put` and `drop`; a restart changes its order.

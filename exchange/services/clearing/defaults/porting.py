@@ -73,7 +73,7 @@ def port(books: ClearingBooks, member: int) -> None:
     moves = {key: books.ported.put(key, case.opened[key]) for key in unported(books, member)}
     if not moves:
         return
-    case.unvalued = [list(map(moves.get, family, family)) for family in case.unvalued]
+    case.unvalued = [list(map(moves.get, family, family, strict=True)) for family in case.unvalued]
     case.opened, taxes = {}, dict(books.rules.withholding)
     for old, new in moves.items():
         for step in ("copy_controls", "link_accounts"):  # controls may have changed in a wait

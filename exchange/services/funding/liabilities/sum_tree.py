@@ -62,7 +62,7 @@ def levels(nodes: list[bytes]) -> Iterator[list[bytes]]:
         padding = [bytes(NODE_BYTES)] * (len(nodes) % 2)
         level = nodes + padding
         yield level
-        nodes = list(map(parent, level[::2], level[1::2]))
+        nodes = list(map(parent, level[::2], level[1::2], strict=False))
     yield nodes
 
 

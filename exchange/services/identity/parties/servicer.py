@@ -85,7 +85,9 @@ class PartyServicer:
             for one in request.parties:
                 fields = " ".join(field.name for field, _ in one.ListFields()[1:])
                 self._ctx.audit("action", call.principal, "SetParties", f"{one.party}: {fields}")
-        return pb.SetPartiesResponse(parties=map(self._named, named, parties.values()))
+        return pb.SetPartiesResponse(
+            parties=map(self._named, named, parties.values(), strict=False)
+        )
 
     async def ListParties(
         self, request: pb.ListPartiesRequest, call: Call

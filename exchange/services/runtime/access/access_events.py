@@ -56,7 +56,7 @@ async def unread_access_logs(link: ClusterConnection, after: Mapping[str, int]) 
 
 async def read_access_events(
     link: ClusterConnection, after: Mapping[str, int]
-) -> AsyncGenerator[list[pb.AccessEvent], None]:
+) -> AsyncGenerator[list[pb.AccessEvent]]:
     """Pages from every node's log, each log in order."""
     async with aclosing(read_packed_access_events(link, after)) as pages:
         async for page in pages:
@@ -65,7 +65,7 @@ async def read_access_events(
 
 async def read_packed_access_events(
     link: ClusterConnection, after: Mapping[str, int]
-) -> AsyncGenerator[pb.PackedAccessEvents, None]:
+) -> AsyncGenerator[pb.PackedAccessEvents]:
     """As `read_access_events`, without an object per event."""
     async with aclosing(read_access_messages(link, after)) as messages:
         async for message in messages:
@@ -75,7 +75,7 @@ async def read_packed_access_events(
 
 async def read_access_messages(
     link: ClusterConnection, after: Mapping[str, int]
-) -> AsyncGenerator[pb.SubscribeAccessEventsResponse, None]:
+) -> AsyncGenerator[pb.SubscribeAccessEventsResponse]:
     """Every node's messages in order, also those without events. Events are in `packed`."""
     cursors = dict(after)
     pages = asyncio.Queue[pb.SubscribeAccessEventsResponse | ClientError](len(link.nodes))

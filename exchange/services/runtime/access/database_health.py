@@ -68,5 +68,5 @@ def _takes_commits(store: Store) -> bool:
     try:
         with store.probe_engine.connect() as db:
             return not db.exec_driver_sql(_STUCK_COMMITS).scalar()
-    except (sa.exc.OperationalError, sa.exc.TimeoutError):
+    except sa.exc.OperationalError, sa.exc.TimeoutError:
         return False

@@ -59,14 +59,14 @@ class NodeMonitor:
         self._revocations_version = ""
         self._streams: set[Any] = set()
 
-    def stream(self, method: str, request: object) -> AsyncGenerator[Any, None]:
+    def stream(self, method: str, request: object) -> AsyncGenerator[Any]:
         """The messages of an EventService stream, until the node or its heartbeat fails.
 
         Raises ClientError if asking this node again would not help.
         """
         return self._messages(self._call(method, request))
 
-    async def events(self, cursor: EventCursor) -> AsyncGenerator[Any, None]:
+    async def events(self, cursor: EventCursor) -> AsyncGenerator[Any]:
         """As `stream`, for a cursor that the caller advances with each message."""
         is_renewed = True
 
@@ -95,7 +95,7 @@ class NodeMonitor:
         stub = self.client.line.stub(EventServiceStub)
         return getattr(stub, method)(request, metadata=self.client.metadata)
 
-    async def _messages(self, call: Any) -> AsyncGenerator[Any, None]:
+    async def _messages(self, call: Any) -> AsyncGenerator[Any]:
         self._streams.add(call)
         try:
             with suppress(CallEndedError):
@@ -258,7 +258,7 @@ class ClusterConnection:
                 async with asyncio.timeout(period_s - RETRY_S if self.connected else RETRY_S):
                     await node.due.wait()
 
-    async def pages(self, cursor: EventCursor, preferred: str) -> AsyncGenerator[Page, None]:
+    async def pages(self, cursor: EventCursor, preferred: str) -> AsyncGenerator[Page]:
         """The event stream, from whichever node has it. Waits out any outage.
 
         Raises ClientError if the primary and all other reachable nodes refuse the position.
@@ -300,7 +300,7 @@ class ClusterConnection:
             other.role in roles and other not in refused for other in self.nodes
         )
 
-    async def archived_pages(self, cursor: EventCursor) -> AsyncGenerator[Page, None]:
+    async def archived_pages(self, cursor: EventCursor) -> AsyncGenerator[Page]:
         """The events after a position that a node can replay from its archive; maybe none.
 
         Raises ClientError if an archive cannot be read now, or is of another market.

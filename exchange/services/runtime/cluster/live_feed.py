@@ -92,7 +92,7 @@ class LiveFeed:
 
     async def pages(
         self, cluster: ClusterConnection, cursor: EventCursor, prefer: str
-    ) -> AsyncGenerator[Page, None]:
+    ) -> AsyncGenerator[Page]:
         """As `ClusterConnection.pages`."""
         link_role = self._link_role or prefer
         dialer = _Dialer(cluster, link_role)
@@ -107,7 +107,7 @@ class LiveFeed:
 
     async def link_pages(
         self, cluster: ClusterConnection, link: EventLink, cursor: EventCursor, prefer: str
-    ) -> AsyncGenerator[Page, None]:
+    ) -> AsyncGenerator[Page]:
         """The pages of a link after a cursor, until it ends or another node should serve."""
         reader = LOOP.EventLinkReader()
         reader.open(link.wire, link.unread, cursor.position.seq)

@@ -95,7 +95,7 @@ class SharedEventStream:
 
     async def pages(
         self, cursor: EventCursor, kinds: Kinds | None, linger_ms: int, prefer: str
-    ) -> AsyncGenerator[Page, None]:
+    ) -> AsyncGenerator[Page]:
         """As `ClusterConnection.pages`. The batches are shared, and must not be changed."""
         reader = StreamCursor(cursor, kinds, linger_ms, prefer)
         while True:

@@ -8,7 +8,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterable
 from concurrent.futures import Future
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import sqlalchemy as sa
 
@@ -27,8 +27,6 @@ from exchange.services.runtime.state.bulk import expect_many_rows, insert
 from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import StoreUnavailable
 
-T = TypeVar("T")
-
 RETRY_S = 10.0
 MOVES_PER_AGE = 7
 """With the default age of a week, data moves once a day."""
@@ -37,7 +35,7 @@ Sweep = Callable[["ColdMover", int], Awaitable[None]]
 """Moves a service's rows from before a time."""
 
 
-async def detached(work: Callable[..., T], *args: Any) -> T:
+async def detached[T](work: Callable[..., T], *args: Any) -> T:
     """As `asyncio.to_thread`, but the process does not wait for a silent bucket when it ends."""
     result = Future[T]()
 

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from contextlib import ExitStack, closing
 from pathlib import Path
-from typing import Any, Protocol, TypeVar, cast
+from typing import Any, Protocol, cast
 
 import msgspec
 
@@ -25,9 +25,6 @@ class _WithImage(Protocol):
 
     image: MarketImage
 
-
-T = TypeVar("T")
-S = TypeVar("S", bound=_WithImage)
 
 CHECKPOINT_S = 5.0
 CHECKPOINT_SHARE = 0.01
@@ -59,7 +56,7 @@ class LocalCache:
         self._due = 0.0
         self._saved_seq = -1
 
-    def load(self, kind: type[T]) -> T | None:
+    def load[T](self, kind: type[T]) -> T | None:
         """The state of the last checkpoint. Raises Unreadable."""
         row = self.db.execute("SELECT CAST(state AS BLOB) FROM checkpoint").fetchone()
         what = f"the checkpoint in {self.path}"
@@ -105,7 +102,7 @@ class LocalCache:
         self.db.close()
 
 
-def open_cache(
+def open_cache[T](
     ctx: Context[Any], name: str, schema: str, kind: type[T]
 ) -> tuple[LocalCache, T | None]:
     """A service's cache and its state. One that cannot be read is replaced by an empty one."""
@@ -132,7 +129,7 @@ def open_cache(
     return ctx.cleanup.enter_context(closing(LocalCache(path, schema))), None
 
 
-async def open_rewound_cache(
+async def open_rewound_cache[S: _WithImage](
     ctx: Context[Any], name: str, schema: str, kind: type[S]
 ) -> tuple[LocalCache, S | None, Rewind | None]:
     """As `open_cache`, with an empty cache in place of one that must go back."""

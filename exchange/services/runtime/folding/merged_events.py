@@ -114,7 +114,7 @@ class _ShardReader:
         while True:
             try:
                 return (await self.shard.client.status()).last_seq
-            except (UnavailableError, OverloadedError):
+            except UnavailableError, OverloadedError:
                 await asyncio.sleep(RETRY_S)
 
     def take(self, until_ns: int) -> list[tuple[int, int, EventBatch]]:
@@ -144,7 +144,7 @@ async def merged_events(
     limit: Limit | None = None,
     only: Kinds | None = None,
     hurried: asyncio.Event | None = None,
-) -> AsyncGenerator[MergedPage, None]:
+) -> AsyncGenerator[MergedPage]:
     """Every batch of every shard once, each shard's in order. Raises as `Shard.events`.
 
     Up to its `required` event, a shard is waited for even while it is down. `limit` needs `order`.
@@ -152,7 +152,7 @@ async def merged_events(
     """
     required = required or {}
 
-    def events(shard: Shard, start: Position) -> AsyncGenerator[Page, None]:
+    def events(shard: Shard, start: Position) -> AsyncGenerator[Page]:
         return shard.events(start, kinds=kinds, linger_ms=linger_ms, only=only)
 
     if len(shards) == 1:

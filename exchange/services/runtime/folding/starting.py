@@ -31,7 +31,7 @@ async def follow(
     cache: LocalCache,
     state: Callable[..., object],
     **options: Any,
-) -> AsyncGenerator[Page, None]:
+) -> AsyncGenerator[Page]:
     """The pages after a market's position, with a checkpoint when one is due and at a stop.
 
     `state` gives what is saved. It takes an image to put in place of the market's, or nothing.

@@ -31,7 +31,7 @@ async def stored_pages(
     forks: Sequence[Fork] = (),
     *,
     own_instance: str = "",
-) -> AsyncGenerator[Page, None]:
+) -> AsyncGenerator[Page]:
     """Pages after a position, as far as a history has them without a gap or a lost event.
 
     They come from the first running copy that has any. A copy that reads gives its `own_instance`.
@@ -96,7 +96,7 @@ async def _archive_of(api: Api) -> HistoryArchive:
 
 async def _pages_of(
     api: Api, after: Position, kinds: Kinds | None, forks: Sequence[Fork]
-) -> AsyncGenerator[Page, None]:
+) -> AsyncGenerator[Page]:
     from exchange.services.runtime.history.archive import NotStored
 
     archive = await _archive_of(api)

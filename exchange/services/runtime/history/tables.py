@@ -148,7 +148,9 @@ def _listed(arrays: dict[str, pa.Array], directory: Directory) -> pa.Table:
     """With the symbol and scales that each row's instrument had then."""
     numbers, seqs = arrays["instrument_id"], arrays["seq"]
     if len(seqs) and pc.min(seqs).as_py() < directory.versions.changed_seq:
-        found = list(map(directory.instrument_at, numbers.to_pylist(), seqs.to_pylist()))
+        found = list(
+            map(directory.instrument_at, numbers.to_pylist(), seqs.to_pylist(), strict=True)
+        )
         instruments = list({id(one): one for one in found}.values())
         places = {id(one): place for place, one in enumerate(instruments)}
         indices = pa.array([places[id(one)] for one in found], pa.int32())
@@ -294,7 +296,7 @@ def candles_table(trades: pa.Table) -> pa.Table:
             seconds[at].as_py() * SECOND,
             *(prices[at], max(prices[at:end]), min(prices[at:end]), prices[end - 1]),
             *(ids[at], ids[end - 1], end - at),
-            *(sum(qtys[at:end]), sum(map(mul, prices[at:end], qtys[at:end]))),
+            *(sum(qtys[at:end]), sum(map(mul, prices[at:end], qtys[at:end], strict=True))),
         )
         for at, end in pairwise([0, *ends])
         if end

@@ -6,7 +6,7 @@ import asyncio
 import threading
 from collections.abc import Callable, Coroutine
 from concurrent.futures import CancelledError
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from exchange.client import ClientError
 from exchange.errors import ClientFault, OperatorFault
@@ -16,14 +16,12 @@ from exchange.services.runtime.history.files import ServedFiles, history_api, se
 if TYPE_CHECKING:
     from exchange.services.runtime.history.archive import HistoryArchive
 
-T = TypeVar("T")
-
 
 class HistoryBehind(OperatorFault):
     """The history service has not stored the events that a reader needs yet."""
 
 
-async def with_archive(
+async def with_archive[T](
     ctx: Context[Any] | Shard, until_ns: int, work: Callable[[HistoryArchive], T]
 ) -> T:
     """Run `work` on a thread, with a history that is complete up to a time or to now.

@@ -10,12 +10,10 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Generator
-from typing import Any, TypeVar
+from typing import Any
 
 import psycopg
 import sqlalchemy as sa
-
-T = TypeVar("T")
 
 PING_S = 3.0
 """For the check of a pooled connection, which is replaced if it fails."""
@@ -48,7 +46,7 @@ class DeadlineConnection(psycopg.Connection[Any]):
         if warnings:
             raise psycopg.OperationalError(f"no standby has confirmed the commit: {warnings[0]}")
 
-    def wait(self, gen: Generator[Any, Any, T], *args: Any, **options: Any) -> T:
+    def wait[T](self, gen: Generator[Any, Any, T], *args: Any, **options: Any) -> T:
         """Every exchange with the server passes through here."""
         try:
             return super().wait(self._bounded(gen), *args, **options)
@@ -56,7 +54,7 @@ class DeadlineConnection(psycopg.Connection[Any]):
             self.pgconn.finish()  # after a switchover, only a new connection finds the primary
             raise psycopg.OperationalError(str(error)) from error
 
-    def _bounded(self, steps: Generator[Any, Any, T]) -> Generator[Any, Any, T]:
+    def _bounded[T](self, steps: Generator[Any, Any, T]) -> Generator[Any, Any, T]:
         heard_at = time.monotonic()
         try:
             wanted = next(steps)

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import sqlalchemy as sa
 
@@ -40,7 +40,6 @@ from exchange.services.runtime.state.store_errors import (
 
 log = logging.getLogger("lockstep.services")
 
-T = TypeVar("T")
 Migration = Callable[[Operations], None]
 """One step of a store's version, which covers its tables and the documents in their rows.
 
@@ -197,7 +196,7 @@ class Store:
         self._writes = self.marks.get("writes", 0)
         await self.write(lambda _: None)
 
-    async def read(self, work: Callable[[sa.Connection], T]) -> T:
+    async def read[T](self, work: Callable[[sa.Connection], T]) -> T:
         """Run `work` on a consistent view."""
 
         def run() -> T:
@@ -221,7 +220,7 @@ class Store:
         except sa.exc.OperationalError as error:
             raise self._unavailable(error) from error
 
-    async def write(
+    async def write[T](
         self,
         work: Callable[[sa.Connection], T],
         *,
@@ -281,7 +280,7 @@ class Store:
             self._on_stored[shard](to)
         return result
 
-    async def write_uncounted(self, work: Callable[[sa.Connection], T]) -> T:
+    async def write_uncounted[T](self, work: Callable[[sa.Connection], T]) -> T:
         """Run a transaction beside the ordered writes, for data whose loss is no alarm.
 
         Its failure raises StoreUnavailable, and does not call `on_failure`.
@@ -488,7 +487,7 @@ def _engine(name: str, address: str | sa.URL, timeout_s: float, page_bytes: int)
         is_file = is_sqlite and url.database not in {None, "", ":memory:"}
         pool = {"poolclass": sa.QueuePool, "pool_use_lifo": True} if is_file else {}
         engine = sa.create_engine(url, hide_parameters=True, pool_pre_ping=not is_sqlite, **pool)
-    except (sa.exc.ArgumentError, ValueError):
+    except sa.exc.ArgumentError, ValueError:
         raise OperatorFault(
             f"{name}.database must be postgresql://USER@HOST/NAME or sqlite:///PATH"
         ) from None  # the cause quotes the URL

@@ -6,7 +6,7 @@ import re
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
-from typing import Annotated, Any, TypeVar, get_type_hints
+from typing import Annotated, Any, get_type_hints
 
 import msgspec
 from aiohttp import web
@@ -33,7 +33,6 @@ Moment = Annotated[int, msgspec.Meta(ge=0, lt=TIMESTAMP_MAX_NS // NS_PER_US)]
 """Milliseconds, or microseconds if it is too large for that."""
 
 Json = dict[str, Any]
-Function = TypeVar("Function", bound=Callable[..., Awaitable[object]])
 
 
 def start_ns(moment: int) -> int:
@@ -165,7 +164,7 @@ async def _require_spot(call: BinanceCall, symbol: str) -> None:
 ENDPOINTS: list[Endpoint] = []
 
 
-def endpoint(
+def endpoint[Function: Callable[..., Awaitable[object]]](
     request: str,
     ws_method: str = "",
     permission: Permission = Permission.PUBLIC,

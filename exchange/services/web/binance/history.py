@@ -165,7 +165,7 @@ async def _trades(call: BinanceCall, params: Trades, *, joins: bool) -> list[Jso
 
 async def _read_trades(
     call: BinanceCall, pair: Pair, request: pb.ListTradeHistoryRequest
-) -> AsyncGenerator[tuple[Pair, Trade], None]:
+) -> AsyncGenerator[tuple[Pair, Trade]]:
     """A venue without the orders service has the newest trades on its nodes."""
     history = OrderHistory(call.ctx, call.ctx.client)
     if request.oldest_first or request.HasField("end_time") or await history.exists():

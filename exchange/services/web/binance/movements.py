@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
@@ -20,13 +20,12 @@ from exchange.services.runtime.peers.live_events import follow_live
 
 SpotChange = CashAdjusted | PositionAdjusted | MarginMoved
 FuturesChange = VariationSettled | MarginMoved | LeverageChanged | MarginWarning
-Change = TypeVar("Change")
 
 EVERYONE = 0
 _TRADES = kinds_of(Trade)
 
 
-class Movement(NamedTuple, Generic[Change]):
+class Movement[Change](NamedTuple):
     """A change of an account that no execution report shows, such as a payment.
 
     `symbol` is that of a position.
@@ -44,7 +43,7 @@ class _Reader(NamedTuple):
     queue: deque[Movement[Any]]
 
 
-class Movements(Generic[Change]):
+class Movements[Change]:
     """Feeds accounts' payments to Binance's user data streams.
 
     It follows every shard once for the whole process, from its first reader on.

@@ -21,7 +21,7 @@ from exchange.services.web.streaming.topic import TopicUpdate
 TRADE_EVENTS = 2
 """A trade and its fees."""
 
-Updates = AsyncGenerator[TopicUpdate, None]
+Updates = AsyncGenerator[TopicUpdate]
 
 
 def event(kind: str, pair: Pair) -> Json:

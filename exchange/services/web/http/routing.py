@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any, TypeVar, get_args, get_type_hints
+from typing import Any, get_args, get_type_hints
 
 from aiohttp import web
 
@@ -28,8 +28,6 @@ from exchange.services.web.problems import retried_with
 PREFIX = "/api/v1"
 BODY_METHODS = frozenset({"POST", "PUT", "PATCH"})
 KEY_FIELDS = ("requestId", "clientOrderId")
-
-Function = TypeVar("Function", bound=Callable[..., Awaitable[object]])
 
 
 @dataclass(frozen=True)
@@ -81,7 +79,7 @@ class Route:
 ROUTES: list[Route] = []
 
 
-def route(
+def route[Function: Callable[..., Awaitable[object]]](
     method: str,
     path: str,
     permission: Permission,

@@ -60,7 +60,7 @@ class TopicSource:
     """
 
     name: str
-    produce: Callable[[Topic], AsyncGenerator[TopicUpdate, None]]
+    produce: Callable[[Topic], AsyncGenerator[TopicUpdate]]
     render: Callable[[TopicUpdate, TopicUpdate | None], Iterable[object]]
     conflate: bool
     scope: Hashable = None

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import suppress
-from typing import TypeVar
 
 from exchange.client.transport.streams import ResumingStream
 from exchange.services.web.decoding import View
@@ -14,8 +13,6 @@ from exchange.services.web.market.units import Markets
 from exchange.services.web.streaming.topic import Topic, TopicUpdate
 
 CADENCE_S = 0.1
-
-Item = TypeVar("Item")
 
 
 class BookLevels(View):
@@ -26,7 +23,7 @@ class BookLevels(View):
     checksum: int
 
 
-async def batches(stream: ResumingStream[Item]) -> AsyncIterator[list[Item]]:
+async def batches[Item](stream: ResumingStream[Item]) -> AsyncIterator[list[Item]]:
     """The first message's items, even if there are none, then those of each message with some."""
     yield await stream.next_batch()
     while True:
@@ -34,7 +31,7 @@ async def batches(stream: ResumingStream[Item]) -> AsyncIterator[list[Item]]:
             yield items
 
 
-async def within(stream: ResumingStream[Item], seconds: float) -> list[Item]:
+async def within[Item](stream: ResumingStream[Item], seconds: float) -> list[Item]:
     """The next message's items, or none if it does not arrive in time."""
     with suppress(TimeoutError):
         async with asyncio.timeout(seconds):
@@ -42,7 +39,7 @@ async def within(stream: ResumingStream[Item], seconds: float) -> list[Item]:
     return []
 
 
-async def paced(
+async def paced[Item](
     stream: ResumingStream[Item], period_s: float = CADENCE_S
 ) -> AsyncIterator[list[Item]]:
     """As `batches`, joined so that there is at most one in each period."""
@@ -58,7 +55,7 @@ async def paced(
 
 async def book_updates(
     markets: Markets, symbol: str, depth: int, topic: Topic
-) -> AsyncGenerator[TopicUpdate, None]:
+) -> AsyncGenerator[TopicUpdate]:
     """The best `depth` levels as changes against what the topic last published.
 
     Comparing states keeps the deltas right across failovers, and brings in levels that move up

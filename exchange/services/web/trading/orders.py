@@ -95,7 +95,7 @@ async def list_open(call: Call, symbol: str = "") -> list[Order]:
     return rows
 
 
-async def search(call: Call, request: ListOrderHistoryRequest) -> AsyncGenerator[OrderRecord, None]:
+async def search(call: Call, request: ListOrderHistoryRequest) -> AsyncGenerator[OrderRecord]:
     """The account's orders. The store has no index of lists, so a search is bounded."""
     request.member, request.accepted_only = call.member(), True
     request.account, seen = request.account or account_of(call), 0

@@ -33,7 +33,7 @@ class Rebuilt:
         try:
             async with asyncio.timeout(0):
                 update = await anext(self.subscription)
-        except (TimeoutError, StopAsyncIteration):
+        except TimeoutError, StopAsyncIteration:
             return False
         assert update.snapshot == (not self.updates)
         if self.updates:

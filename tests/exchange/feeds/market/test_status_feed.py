@@ -191,7 +191,7 @@ async def read(reader: StatusSubscription) -> StatusUpdate | None:
     try:
         async with asyncio.timeout(0):
             return await anext(reader)
-    except (TimeoutError, StopAsyncIteration):
+    except TimeoutError, StopAsyncIteration:
         return None
 
 

@@ -136,7 +136,7 @@ def test_mutated_input_never_raises_and_all_output_is_well_formed(rounds):
         try:
             for message in iter(decoder.next_message, None):
                 session.receive(message)
-        except (codec.GarbledError, codec.TooLargeError):
+        except codec.GarbledError, codec.TooLargeError:
             decoder = FixDecoder()
         seen.update(message[35] for message in decode(session.data_to_send()))
         if session.state is not FixSessionState.ACTIVE:

@@ -124,7 +124,7 @@ class _Storm(Desk):
         async def attempt():
             try:
                 return [await asyncio.wait_for(self.send(rpc, request), 5)]
-            except (UnavailableError, OutcomeUnknownError, TimeoutError):
+            except UnavailableError, OutcomeUnknownError, TimeoutError:
                 return None
 
         return (await eventually(attempt))[0]

@@ -12,7 +12,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable
 from contextlib import aclosing
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 from weakref import WeakValueDictionary
 
 from exchange.api.v1 import common_pb2 as api
@@ -37,7 +37,6 @@ FOR_OWNER_ONLY = frozenset({api.EXEC_TYPE_NEW, api.EXEC_TYPE_TRADE})
 """These concern no order-entry session but the one that entered the order."""
 _TRADE_AMENDMENTS = frozenset({api.EXEC_TYPE_TRADE_CANCEL, api.EXEC_TYPE_TRADE_CORRECT})
 
-Key = TypeVar("Key", int, str)
 TakeReports = Callable[["SharedReportFeed", bytes], bool]
 """The native path: sends a feed's frame of fixed records, or returns False and changes nothing."""
 
@@ -54,7 +53,7 @@ class ReportReader(Protocol):
         """Report a stretch at once, or return False if that needs waiting."""
 
 
-class ReportReaderIndex(dict[Key, list[ReportReader]]):
+class ReportReaderIndex[Key: (int, str)](dict[Key, list[ReportReader]]):
     """FIX sessions by order session id or client order id. A key nearly always has only one."""
 
     def add(self, key: Key, reader: ReportReader) -> None:
@@ -249,7 +248,7 @@ class SharedReportFeed:
             while True:
                 try:
                     await self._read()
-                except (UnavailableError, OverloadedError):
+                except UnavailableError, OverloadedError:
                     await asyncio.sleep(RETRY_S / 10)
         except ClientError as error:
             self._member.ctx.log.info("a shared stream of reports has ended: %s", error)

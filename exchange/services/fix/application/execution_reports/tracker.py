@@ -168,7 +168,7 @@ class ExecutionTracker:
                     try:
                         await self._take(shard, stretch)
                         await self.peer.connection.writable.wait()
-                    except (UnavailableError, OverloadedError):
+                    except UnavailableError, OverloadedError:
                         break  # The stretch is read again after subscribing again.
             finally:
                 subscription.drop()
@@ -216,9 +216,9 @@ class ExecutionTracker:
                         if page.seq >= end_seq:
                             return end_seq
                         await peer.connection.writable.wait()
-            except (UnavailableError, OverloadedError):
+            except UnavailableError, OverloadedError:
                 await asyncio.sleep(RETRY_S / 10)
-            except (AuthenticationError, PermissionDeniedError):
+            except AuthenticationError, PermissionDeniedError:
                 if not shard.number:
                     raise
                 # This shard's mirror of the credentials is behind the home shard. Retrying is safe,
@@ -496,9 +496,9 @@ class ExecutionTracker:
             try:
                 response = await self.peer.client.call(self.naming.lookup(request[11], 0, request))
                 await self.peer.know([response.order.symbol])
-            except (RefusedError, InvalidRequestError, SeqNotAvailableError):
+            except RefusedError, InvalidRequestError, SeqNotAvailableError:
                 return None  # The id names no order, or several.
-            except (UnavailableError, OverloadedError):
+            except UnavailableError, OverloadedError:
                 await asyncio.sleep(RETRY_S)
             else:
                 return cast("api.Order", response.order)
@@ -540,7 +540,7 @@ class ExecutionTracker:
         for exec_id, query in self._original_queries(shard, rows):
             try:
                 response = await client.call(query)
-            except (RefusedError, InvalidRequestError, SeqNotAvailableError):
+            except RefusedError, InvalidRequestError, SeqNotAvailableError:
                 continue  # The id names no order, or several.
             originals[exec_id] = response.order
         return originals

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import TypeVar
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.model.market.instrument import Instrument
@@ -12,8 +11,6 @@ from exchange.model.notation.decimals import INT64_MAX, decimal_text, parse_unit
 from exchange.model.notation.price_scale import PriceScale
 from exchange.model.orders import term_table
 from exchange.protocols.fix.tags import TERM_TAGS, named
-
-T = TypeVar("T")
 
 SIDES = {"1": api.SIDE_BUY, "2": api.SIDE_SELL, "5": api.SIDE_SELL, "6": api.SIDE_SELL}
 ORD_TYPES = {
@@ -73,7 +70,7 @@ def required(message: Mapping[int, str], tag: int) -> str:
     return message[tag]
 
 
-def choice(table: Mapping[str, T], tag: int, code: str) -> T:
+def choice[T](table: Mapping[str, T], tag: int, code: str) -> T:
     """Look up a field's code in a table. Raises RefusalError, which lists the supported codes.
 
     Some callers want only that check, and pass a table whose values mean nothing.

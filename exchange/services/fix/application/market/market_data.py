@@ -219,7 +219,7 @@ class _InstrumentView:
             await asyncio.sleep(POLL_S)
             try:
                 new = await self._read_marks()
-            except (UnavailableError, OverloadedError):  # like the streams, outlast a failover
+            except UnavailableError, OverloadedError:  # like the streams, outlast a failover
                 continue
             old, self._marks = self._marks, new
             changes = [self._head(DELETE, kind) for kind in old if kind not in new]

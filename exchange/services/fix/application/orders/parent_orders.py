@@ -210,7 +210,7 @@ class ParentOrderHandler(FixRequestHandler):
                 api = await self.peer.client.service("algos", AlgoServiceStub)
                 is_unknown = not method.startswith(("Get", "List"))
                 return await getattr(api, method)(request)
-            except (OutcomeUnknownError, UnavailableError):
+            except OutcomeUnknownError, UnavailableError:
                 if not is_unknown:
                     raise
             await asyncio.sleep(POLL_S)

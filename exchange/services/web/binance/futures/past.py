@@ -46,7 +46,7 @@ async def onboard_ns(call: BinanceCall, pair: Pair) -> int:
                 if rows:
                     start: int = rows[0].start_ns
                     return start if basis else known.setdefault(number, start)
-    except (ClientError, TimeoutError):
+    except ClientError, TimeoutError:
         return 0
     return time.time_ns()
 
