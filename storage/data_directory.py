@@ -60,6 +60,7 @@ from storage.marker import (
 )
 from storage.meta import LmdbMeta
 from storage.pages import DERIVED
+from storage.presence import exists
 from storage.snapshots import LmdbSnapshotStore
 from storage.wal import WAL_FILE, read_wal
 from storage.wal_format import Lap
@@ -253,7 +254,7 @@ def check_wal(path: Path, read: Callable[[Path], Lap] = read_wal) -> None:
     """
     file = path / _LOG / WAL_FILE
     if not read(file).number:
-        what = "it is not there" if not file.exists() else "no lap of it can be read"
+        what = "it is not there" if not exists(file) else "no lap of it can be read"
         raise CorruptionError(str(file), "", "", what=what, action=WAL_ACTION)
 
 
@@ -279,7 +280,7 @@ def _identify(path: Path, cluster_id: str, *, create: bool) -> Marker | None:
                 "Point the node at its own directory, or correct its cluster id.",
             )
         return marker
-    names = {entry.name for entry in path.iterdir()} if path.exists() else set()
+    names = {entry.name for entry in path.iterdir()} if exists(path) else set()
     names.discard("services.toml")  # users write it before the first `exchange up`
     if names - _NOT_DATA and CREATING_FILE not in names:
         raise ForeignDataError(
@@ -318,7 +319,7 @@ def _make(path: Path, cluster_id: str, key: str) -> Marker:
     if cipher:
         write_keyring(path, cipher)
     for name, databases in ((_LOG, LOG_DATABASES), (_INDEX, INDEX_DATABASES)):
-        if (path / name).exists():
+        if exists(path / name):
             shutil.rmtree(path / name)  # left by an interrupted creation
         env = open_environment(path / name, databases, create=True, cipher=cipher)
         if name == _LOG:

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from storage.platform import flush_all
+from storage.presence import exists, is_dir
 
 PARTIAL = ".partial"
 DAMAGED = ".damaged"
@@ -76,9 +77,9 @@ def move_durably(source: Path, target: Path) -> None:
 
 def make_directory(path: Path, mode: int = 0o777) -> None:
     """Like `mkdir -p -m MODE`, and flush each new name. Raises OSError."""
-    if path.is_dir():
+    if is_dir(path):
         return
-    if not path.parent.exists():
+    if not exists(path.parent):
         make_directory(path.parent)
     path.mkdir(mode, exist_ok=True)
     fsync_directory(path.parent)

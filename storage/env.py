@@ -45,6 +45,7 @@ from storage.encryption.records import EncryptedRecords, PlainRecords
 from storage.errors import CorruptionError, DiskFaultError, OutOfResourcesError, StorageError
 from storage.page_layout import KeyRange, LayoutError, PageLayout
 from storage.pages import DATA_FILE, quick_check, way_out
+from storage.presence import exists
 
 MAP_BYTES_LEAST: Final = 64 * 1024**3
 MAP_BYTES_MOST: Final = 8 * 1024**4
@@ -325,7 +326,7 @@ def open_environment(
     """
     refuse_unfinished_rewrite(path.parent)
     cipher = cipher or load_cipher(path.parent)
-    fresh = create and not (path / DATA_FILE).exists()
+    fresh = create and not exists(path / DATA_FILE)
     if fresh:
         path.mkdir(mode=0o750, exist_ok=True)
     else:

@@ -21,6 +21,7 @@ from storage.errors import DataDirectoryAccessError, ForeignDataError, StorageEr
 from storage.journal import LmdbJournal
 from storage.lock import DirectoryLock
 from storage.marker import read_marker
+from storage.presence import exists
 
 
 class LogIsCutError(StorageError):
@@ -60,12 +61,12 @@ def reset_index(path: Path) -> Path:
         if first_index != 1:
             raise LogIsCutError(path, first_index)
         fresh = path / "index.new"
-        if fresh.exists():
+        if exists(fresh):
             shutil.rmtree(fresh)  # left by an interrupted attempt
         open_environment(fresh, INDEX_DATABASES, create=True).close()
         fsync_directory(fresh)
         aside = _free_name(path)
-        if index_path.exists():
+        if exists(index_path):
             index_path.rename(aside)
         fresh.rename(index_path)
         fsync_directory(path)
@@ -78,6 +79,6 @@ def reset_index(path: Path) -> Path:
 
 def _free_name(path: Path) -> Path:
     number = 1
-    while (path / f"index.aside-{number}").exists():
+    while exists(path / f"index.aside-{number}"):
         number += 1
     return path / f"index.aside-{number}"

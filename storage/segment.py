@@ -40,6 +40,7 @@ from storage.format import (
     next_chain_digest,
 )
 from storage.platform import flush_all
+from storage.presence import exists
 
 QUARANTINE: Final = ".quarantine"
 """Suffix of a truncated log tail."""
@@ -217,7 +218,7 @@ def _blocks(header: SegmentHeader, records: Iterable[bytes]) -> Iterator[bytes]:
 def _free_name(directory: Path, stem: str, suffix: str) -> Path:
     path = directory / f"{stem}{suffix}"
     number = 1
-    while path.exists():
+    while exists(path):
         number += 1
         path = directory / f"{stem}-{number}{suffix}"
     return path

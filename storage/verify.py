@@ -32,6 +32,7 @@ from storage.errors import (
 )
 from storage.marker import MARKER_FILE
 from storage.pages import DATA_FILE, LMDB_LOCK_FILE
+from storage.presence import exists
 from storage.verify_content import NEEDS, STAGES, Findings, StorageFault, run_stage
 
 Progress = Callable[[str, int, int], None]
@@ -83,11 +84,11 @@ def verify(path: Path, *, progress: Progress | None = None) -> VerifyReport:
         DataDirectoryAccessError: permission denied; the data was not checked.
     """
     log, index, _ = environment_paths(path)
-    if not any(one.exists() for one in (path / MARKER_FILE, log / DATA_FILE, index / DATA_FILE)):
+    if not any(exists(one) for one in (path / MARKER_FILE, log / DATA_FILE, index / DATA_FILE)):
         raise ForeignDataError(path, "there is no data directory here", "Check the path.")
     _check_access(path)
     refuse_unfinished_rewrite(path)
-    if (path / KEYRING_FILE).exists():
+    if exists(path / KEYRING_FILE):
         load_cipher(path)  # a wrong key is a refusal, not damage
     gathered = _CollectedFindings()
     skipped: list[str] = []
@@ -110,7 +111,7 @@ def _check_access(path: Path) -> None:
     """Require write access to LMDB's lock files, unless the file system is read-only."""
     for environment in environment_paths(path)[:2]:
         file = environment / LMDB_LOCK_FILE
-        if not file.exists() or os.access(file, os.R_OK | os.W_OK):
+        if not exists(file) or os.access(file, os.R_OK | os.W_OK):
             continue
         if not os.statvfs(file).f_flag & os.ST_RDONLY:
             raise DataDirectoryAccessError(path, f"no right to read and write {file}")

@@ -26,6 +26,7 @@ from typing import Final
 from storage.durable import fsync_directory
 from storage.format import crc32c
 from storage.platform import flush_data
+from storage.presence import exists
 
 SECTOR_BYTES: Final = 512
 SKIPPED_BYTES: Final = 24
@@ -50,7 +51,7 @@ def store_checksums(
     for at in range(0, min(used, len(half)), SECTOR_BYTES):
         checksums[at // SECTOR_BYTES] = 0
     slot = _signed(salt, _label(lap, stripe), struct.pack(f"<{len(checksums)}I", *checksums))
-    is_new = not path.exists()
+    is_new = not exists(path)
     with os.fdopen(os.open(path, os.O_RDWR | os.O_CREAT, 0o640), "r+b") as file:
         file.seek(_slot_number(lap, stripe) * _SLOT_BYTES)
         file.write(slot.ljust(_SLOT_BYTES, b"\0"))  # whole pages replace a bad sector too

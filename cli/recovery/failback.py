@@ -17,6 +17,7 @@ from exchange.config.node_config import load_config
 from exchange.node.backup.generations import generation_of
 from exchange.node.backup.layout import BackupError
 from storage.durable import move_durably
+from storage.presence import exists
 
 _LAYOUTS = ("node.toml", "*/node.toml", "nodes/*/node.toml", "shards/*/nodes/*/node.toml")
 
@@ -57,10 +58,10 @@ class FailbackChange(NamedTuple):
     def apply(self) -> Path | None:
         """Change a stopped node; returns where its old directory went. Safe to repeat."""
         member, aside = self.member, None
-        if member.name != self.promoted.name and member.data.exists():
+        if member.name != self.promoted.name and exists(member.data):
             before = f"{member.data}.generation-{generation_of(member.data).stored or 'old'}"
             names = (Path(f"{before}.{number}" if number else before) for number in count())
-            aside = next(name for name in names if not name.exists())
+            aside = next(name for name in names if not exists(name))
             move_durably(member.data, aside)
         with edited(member.config) as document:
             cluster = document["cluster"]

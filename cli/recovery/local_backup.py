@@ -23,6 +23,7 @@ from exchange.services.backup.stores import LEFT_OUT, BackupItem, ServiceStores
 from exchange.services.runtime.definition import service_names
 from storage.encryption.keyring import load_cipher
 from storage.lock import is_held
+from storage.presence import exists, is_dir, is_file
 
 
 def back_up_files(data: Path, target: Path) -> VenueBackup:
@@ -52,12 +53,12 @@ def back_up_files(data: Path, target: Path) -> VenueBackup:
 
 def services_with_state(stores: ServiceStores) -> list[str]:
     """The services that have run on a data directory."""
-    return [name for name in service_names() if (stores.data_dir / name).is_dir()]
+    return [name for name in service_names() if is_dir(stores.data_dir / name)]
 
 
 def _best_node(cluster: Path) -> Path:
     """The running node with the longest log; after a promotion, one of the newest generation."""
-    found = [one for one in node_directories(cluster) if not (one / SUPERSEDED_FILE).exists()]
+    found = [one for one in node_directories(cluster) if not exists(one / SUPERSEDED_FILE)]
     if not found:
         raise BackupError(f"every node in {cluster} is superseded; back up the promoted one")
     return max(found, key=lambda one: (generation_of(one).stored, is_held(one), completeness(one)))
@@ -70,7 +71,7 @@ def _configuration(stores: ServiceStores) -> list[BackupItem]:
     for one in named_files(stores):
         if not one.is_movable:
             items.append(one.left_out())
-        elif (path := Path(one.path)).is_file():
+        elif is_file(path := Path(one.path)):
             items.append(BackupItem(KEY_FILE, "", one.setting, [path.read_bytes()]))
         else:
             items.append(BackupItem(LEFT_OUT, one.setting, f"{path}, which does not exist"))

@@ -16,6 +16,7 @@ from exchange.services.runtime.ipc.directory_lock import DirectoryLock
 from exchange.services.runtime.moving.store_move import StoreMove
 from exchange.services.runtime.settings import ProcessPlan, make_plan
 from exchange.services.runtime.state.moved_files import moved_path
+from storage.presence import is_dir
 
 
 def check_move(url: str, config: Path, data: Path | None, *, joins: bool) -> list[str]:
@@ -52,7 +53,7 @@ def _checked_plan(url: str, config: Path, data: Path | None) -> ProcessPlan:
         raise OperatorFault(f"{directory} is a restore drill's, which reaches no other database")
     if named_url and postgres.address(named_url) != postgres.address(url):
         raise OperatorFault(f"{config} names another database: {postgres.address(named_url)}")
-    if not directory.is_dir():
+    if not is_dir(directory):
         raise OperatorFault(f"{directory} does not exist; give the services' directory as --data")
     return plan
 

@@ -31,6 +31,7 @@ from exchange.services.backup.stores import BackupItem, ServiceStores
 from exchange.services.runtime.definition import load_service, service_names
 from exchange.services.runtime.ipc.directory_lock import directory_id, instance_of
 from storage.durable import make_directory, write_durably
+from storage.presence import exists, is_dir
 
 AGENT: Final = "backup"
 STATELESS: Final = frozenset({AGENT, "web", "marketdata", "mirror", "shards"})
@@ -109,7 +110,7 @@ class RemoteBackup(NamedTuple):
         skipped = done | STATELESS
         standing_by = set[str]()
         for stores in map(configured_stores, self.configs if is_home else ()):
-            if not stores.data_dir.is_dir():
+            if not is_dir(stores.data_dir):
                 raise BackupError(f"the services' data_dir {stores.data_dir} does not exist")
             elsewhere = _active_elsewhere(stores, listed)
             names = [name for name in services_with_state(stores) if name not in elsewhere]
@@ -175,7 +176,7 @@ class RemoteBackup(NamedTuple):
                 self._read_log(source, target, ends_command=False)
             except ClientError as error:
                 warn(f"{source} made no backup, so another node is asked: {error.message}")
-                if target.exists():
+                if exists(target):
                     shutil.rmtree(target)
             else:
                 return

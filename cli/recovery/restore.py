@@ -41,6 +41,7 @@ from storage.durable import (
 )
 from storage.encryption.keyring import master_for
 from storage.marker import MARKER_FILE
+from storage.presence import exists
 
 KEYS_DIR: Final = "keys"
 FIX: Final = "fix"
@@ -132,7 +133,7 @@ class VenueRestore(NamedTuple):
             load_service(name)
         parts = [x for x in self._parts(shard, FILE, DATABASE) if not names or x.service in names]
         for part in parts:
-            if part.kind == FILE and (path := stores.path_of(part.service, part.name)).exists():
+            if part.kind == FILE and exists(path := stores.path_of(part.service, part.name)):
                 raise BackupError(f"{path} exists; move it away. Nothing was changed.")
         restored = sorted({part.service for part in parts})
         for name in restored:
@@ -184,10 +185,10 @@ class VenueRestore(NamedTuple):
 
     def _install(self, restored: Path, place: Path) -> None:
         """Put a credential where node.toml expects it, keeping what was there."""
-        if place.exists() and place.read_bytes() == restored.read_bytes():
+        if exists(place) and place.read_bytes() == restored.read_bytes():
             return
         try:
-            if place.exists():
+            if exists(place):
                 copy_durably(place, kept := place.with_name(f"{place.name}.before-restore"))
                 self.notes.append(
                     f"{place} differed from the backup's, and is kept as {kept}. "
@@ -325,6 +326,6 @@ def _redirect(shards: Iterable[dict[str, Any]], databases: Sequence[str]) -> Non
 
 
 def _write_private(path: Path, content: Iterable[bytes]) -> None:
-    for folder in reversed([one for one in path.parents if not one.exists()]):
+    for folder in reversed([one for one in path.parents if not exists(one)]):
         make_directory(folder, 0o700)
     write_durably(path, content, PRIVATE)

@@ -10,6 +10,7 @@ from cli.local.up.service_process import DATA_DIR
 from exchange.files.documents import load
 from exchange.services.backup.stores import ServiceStores
 from exchange.services.runtime.settings import Settings
+from storage.presence import is_file
 
 CONFIG, KEY_FILE = "config", "key file"
 """Kinds of item: a local venue's services.toml as JSON, and a file that one of its keys names."""
@@ -19,7 +20,7 @@ def local_stores(root: Path) -> ServiceStores:
     """The stores of the services that `exchange up` runs in a directory."""
     config = root / CONFIG_FILE
     return ServiceStores(
-        load(config, dict[str, Any]) if config.is_file() else {}, root, root / DATA_DIR
+        load(config, dict[str, Any]) if is_file(config) else {}, root, root / DATA_DIR
     )
 
 

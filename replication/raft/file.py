@@ -17,6 +17,7 @@ from typing import Final, Protocol, runtime_checkable
 
 from storage.durable import DAMAGED, fsync_directory, write_durably
 from storage.platform import drop_cached_pages, flush_data
+from storage.presence import exists
 
 MIRROR: Final = ".mirror"
 
@@ -82,7 +83,7 @@ class MirroredDiskFile:
         self._path, self._mirror = path, Path(f"{path}{MIRROR}")
         self._flusher = ThreadPoolExecutor(1, "register-flush")
         self._fds: list[int] = []
-        if is_new := not path.exists():  # removing the file discards the journal
+        if is_new := not exists(path):  # removing the file discards the journal
             self._mirror.unlink(missing_ok=True)
         self._open()
         if is_new:

@@ -15,6 +15,7 @@ from storage.encryption.cipher import Cipher
 from storage.errors import CorruptionError
 from storage.format import GENESIS_DIGEST, encode_log_record, next_chain_digest
 from storage.log_records import LogRecord
+from storage.presence import exists
 from storage.salvage.replacement import STAGING
 from storage.segment import ARCHIVE, SegmentHeader, read_segment, write_segment
 
@@ -102,7 +103,7 @@ def repair_segment(data: DataDirectory, path: Path, peers: Collection[Ask]) -> b
     Raises DiskFaultError, OSError.
     """
     name = SEGMENT_NAME.fullmatch(path.name)
-    if name is None or not path.exists():
+    if name is None or not exists(path):
         return False
     first, last, own = int(name[1]), int(name[2]), JournalWithArchive(data)
     after = own.sound_record(last + 1)

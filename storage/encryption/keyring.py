@@ -15,6 +15,7 @@ from storage.encryption.master_key import MasterKey, master_key
 from storage.errors import CorruptionError, DataDirectoryAccessError, EncryptionError
 from storage.format import crc32c
 from storage.marker import ENCRYPTED_VERSION, read_marker
+from storage.presence import exists
 
 KEYRING_FILE: Final = "keyring"
 KEY_VARIABLE: Final = "LOCKSTEP_ENCRYPTION_KEY"
@@ -87,7 +88,7 @@ def master_for(directory: Path, source: str) -> MasterKey:
 
 def refuse_unfinished_rewrite(directory: Path) -> None:
     """Raise EncryptionError while old and re-encrypted stores are mixed."""
-    if (directory / REWRITE_READY).exists():
+    if exists(directory / REWRITE_READY):
         raise EncryptionError(
             f"encrypting {directory} was interrupted. Nothing is lost: run the same "
             "`exctl encryption` command again to finish."

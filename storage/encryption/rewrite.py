@@ -39,6 +39,7 @@ from storage.format import key_u64
 from storage.journal import LmdbJournal
 from storage.lock import DirectoryLock
 from storage.marker import ENCRYPTED_VERSION, MARKER_FILE, Marker, read_marker, write_marker
+from storage.presence import exists
 from storage.segment import ARCHIVE, QUARANTINE, read_segment
 
 _STAGING: Final = "rewrite.partial"
@@ -48,7 +49,7 @@ _TRANSACTION_BYTES: Final = 16 << 20
 def encrypt_directory(path: Path, source: str) -> None:
     """Encrypt a plain directory under a master key. Idempotent."""
     with _locked(path):
-        if (path / REWRITE_READY).exists():
+        if exists(path / REWRITE_READY):
             _finish(path, source)
         elif load_cipher(path, source) is None:
             _rewrite(path, None, new_cipher(path, source))
@@ -57,7 +58,7 @@ def encrypt_directory(path: Path, source: str) -> None:
 def rotate_keys(path: Path, new_source: str = "", *, rewrite: bool = False) -> None:
     """Add a data key and wrap all under the new master key; `rewrite` re-encrypts old data too."""
     with _locked(path):
-        if (path / REWRITE_READY).exists():
+        if exists(path / REWRITE_READY):
             _finish(path, new_source)
             return
         old = load_cipher(path)
@@ -147,10 +148,10 @@ def _converted(source: LmdbEnv, target: LmdbEnv, name: str, key: bytes, record: 
 
 def _finish(path: Path, source: str) -> None:
     ready = path / REWRITE_READY
-    cipher = load_cipher(ready if (ready / KEYRING_FILE).exists() else path, source)
+    cipher = load_cipher(ready if exists(ready / KEYRING_FILE) else path, source)
     # The marker goes first, so that a release without encryption refuses the directory.
     for target in (path / MARKER_FILE, path / KEYRING_FILE):
-        if (ready / target.name).exists():
+        if exists(ready / target.name):
             (ready / target.name).rename(target)
             fsync_directory(path)
     for store in environment_paths(path)[:2]:

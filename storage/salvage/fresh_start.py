@@ -10,6 +10,7 @@ from storage.env import open_environment
 from storage.errors import CorruptionError
 from storage.journal import LmdbJournal
 from storage.marker import ENCRYPTED_VERSION, FORMAT_VERSION, Marker, read_marker, write_marker
+from storage.presence import exists
 from storage.salvage.meta_copy import COPY_FILE
 from storage.salvage.replacement import keep_aside, replacing
 from storage.wal import WAL_FILE
@@ -20,7 +21,7 @@ def restore_marker(directory: Path, cluster_id: str) -> None:
     try:
         read_marker(directory)
     except CorruptionError:
-        version = ENCRYPTED_VERSION if (directory / KEYRING_FILE).exists() else FORMAT_VERSION
+        version = ENCRYPTED_VERSION if exists(directory / KEYRING_FILE) else FORMAT_VERSION
         write_marker(directory, Marker(version, cluster_id))
 
 

@@ -25,6 +25,7 @@ from storage.page_layout import (
     U64,
 )
 from storage.pages import DATA_FILE, META_BYTES, TXN_ID_OFFSET
+from storage.presence import exists
 
 _PAGE_SIZES: Final = (4096, 8192, 16384, 32768)
 _PROBED_PAGES: Final = range(1, 64)
@@ -56,7 +57,7 @@ class RawLmdb:
 
     def __init__(self, path: Path) -> None:
         file = path / DATA_FILE
-        self._fd = os.open(file if file.exists() else os.devnull, os.O_RDONLY | os.O_CLOEXEC)
+        self._fd = os.open(file if exists(file) else os.devnull, os.O_RDONLY | os.O_CLOEXEC)
         self._page_bytes = max(_PAGE_SIZES, key=self._numbered_pages)
         self._pages = os.fstat(self._fd).st_size // self._page_bytes
 

@@ -14,6 +14,7 @@ from storage.encryption.keyring import load_cipher
 from storage.env import LmdbEnv, check_soundness, open_environment
 from storage.errors import CorruptionError
 from storage.pages import DATA_FILE, LMDB_LOCK_FILE, structure_faults
+from storage.presence import exists
 
 STAGING: Final = "salvage"
 
@@ -41,7 +42,7 @@ def replacing(environment: Path, databases: Sequence[str]) -> Iterator[LmdbEnv]:
     """An empty environment, which takes the place of a closed one if the block succeeds."""
     staging = environment / STAGING  # inside, because the environment may be on another disk
     environment.mkdir(mode=0o750, exist_ok=True)
-    if staging.exists():
+    if exists(staging):
         shutil.rmtree(staging)
     cipher = load_cipher(environment.parent)
     try:
@@ -63,7 +64,7 @@ def replace_file(damaged: Path, new: Path) -> None:
 
 def keep_aside(damaged: Path) -> None:
     """Give a file a second name, if it exists; durable on return."""
-    if damaged.exists():
+    if exists(damaged):
         aside_path(damaged).hardlink_to(damaged)
         fsync_directory(damaged.parent)
 
@@ -71,7 +72,7 @@ def keep_aside(damaged: Path) -> None:
 def aside_path(path: Path) -> Path:
     """An unused name for a damaged file. An earlier one may hold the last copy of an entry."""
     aside, number = path.with_name(path.name + DAMAGED), 1
-    while aside.exists():
+    while exists(aside):
         number += 1
         aside = path.with_name(f"{path.name}.{number}{DAMAGED}")
     return aside

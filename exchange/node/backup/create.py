@@ -46,6 +46,7 @@ from storage.lock import is_held
 from storage.log_records import LAST_HOLE_KEY
 from storage.marker import read_marker
 from storage.meta import LmdbMeta
+from storage.presence import exists, is_file
 from storage.snapshot_layout import encode_manifest
 from storage.snapshots import LmdbSnapshotStore
 from storage.tail_doubt import DOUBT_KEY, check_no_loss, read_doubt
@@ -105,7 +106,7 @@ def create_backup(
             facts = stores.meta.items()
             promised = int.from_bytes(facts.get(identity.PROMISED_KEY, b""), "little")
             register = SingleRegister(stores.meta, "", marker.cluster_id).read()
-            files = sorted(path for path in target.rglob("*") if path.is_file())
+            files = sorted(path for path in target.rglob("*") if is_file(path))
             files.remove(_host_mark(target))
             manifest = Manifest(
                 format=layout.FORMAT,
@@ -147,7 +148,7 @@ UNFINISHED = "INCOMPLETE"
 def new_directory(path: Path) -> Iterator[None]:
     """Fill an absent or empty directory; a failure leaves it as it was."""
     layout.refuse_occupied(path)
-    existed = path.exists()
+    existed = exists(path)
     path.mkdir(mode=0o700, parents=True, exist_ok=True)
     busy = path / UNFINISHED
     busy.mkdir()  # of two commands started at once, one fails here and removes nothing
@@ -157,7 +158,7 @@ def new_directory(path: Path) -> Iterator[None]:
             yield
     except BaseException:
         for one in path.iterdir():
-            if one.is_file():
+            if is_file(one):
                 one.unlink()
             elif one.name != "lost+found":
                 shutil.rmtree(one)
@@ -172,7 +173,7 @@ def new_directory(path: Path) -> Iterator[None]:
 
 def was_begun_here(path: Path) -> bool:
     """Whether this host has marked a directory as UNFINISHED."""
-    return _host_mark(path).exists()
+    return exists(_host_mark(path))
 
 
 def _host_mark(path: Path) -> Path:

@@ -18,6 +18,7 @@ from exchange.node.backup.service_files import read_credentials
 from storage.archive import lower_priority
 from storage.data_directory import archive_path, environment_paths
 from storage.errors import StorageError
+from storage.presence import exists
 
 SPARE_SHARE = 0.1
 LOOK_S = 0.05
@@ -53,7 +54,7 @@ def _main(arguments: Sequence[str]) -> int:
     data, target, secrets_key, token_file = arguments
     lower_priority()
     try:
-        if Path(target).exists():  # of a node that was killed while it sent one
+        if exists(Path(target)):  # of a node that was killed while it sent one
             shutil.rmtree(target)
         _guard_disk(Path(data))
         create_backup(Path(data), Path(target), read_credentials(Path(secrets_key), token_file))

@@ -12,6 +12,7 @@ from storage.encryption.keyring import load_cipher
 from storage.env import open_environment
 from storage.marker import read_marker
 from storage.meta import LmdbMeta
+from storage.presence import exists
 
 
 class Generation(NamedTuple):
@@ -24,7 +25,7 @@ class Generation(NamedTuple):
 def generation_of(data: Path) -> Generation:
     """Zeros for a directory that holds no log of a cluster. Raises StorageError."""
     log = environment_paths(data)[0]
-    if not log.exists() or read_marker(data) is None:
+    if not exists(log) or read_marker(data) is None:
         return Generation()
     env = open_environment(log, LOG_DATABASES, readonly=True, cipher=load_cipher(data))
     with closing(env):

@@ -28,6 +28,7 @@ from storage.encryption.master_key import master_key
 from storage.errors import CorruptionError, EncryptionError, StorageError
 from storage.event_layout import EventBatchRecord, decode_batch
 from storage.format import StreamedDigest, next_chain_digest
+from storage.presence import exists, is_file
 from storage.segment import gzipped, read_segment
 from storage.snapshot_layout import SnapshotInfo, decode_manifest
 
@@ -116,7 +117,7 @@ def checksum(path: Path) -> str:
 
 def refuse_occupied(path: Path) -> None:
     """Raise BackupError unless `path` is absent or an empty directory."""
-    if path.exists() and any(one.name != "lost+found" for one in path.iterdir()):
+    if exists(path) and any(one.name != "lost+found" for one in path.iterdir()):
         raise BackupError(f"{path} is not empty; choose a new directory. Nothing was changed.")
 
 
@@ -130,7 +131,7 @@ class Backup:
         self.path = path
         envelope, self.manifest = self._read_manifest()
         for name, expected in self.manifest.files.items():
-            if not (path / name).is_file():
+            if not is_file(path / name):
                 raise self._damaged(name, "the file is missing")
             if checksum(path / name) != expected:
                 raise self._damaged(name, "its SHA-256 differs from the manifest")
@@ -178,7 +179,7 @@ class Backup:
                 digest = next_chain_digest(digest, entry)
 
     def _read_manifest(self) -> tuple[ManifestEnvelope, Manifest]:
-        if not (self.path / MANIFEST).is_file():
+        if not is_file(self.path / MANIFEST):
             raise self._damaged(MANIFEST, "it is missing: this is not a finished backup")
         try:
             envelope = msgspec.json.decode(

@@ -19,6 +19,7 @@ from exchange.node.backup.create import UNFINISHED, new_directory
 from exchange.node.backup.layout import BackupError
 from exchange.node.backup.venue_layout import MANIFEST, is_outside
 from exchange.redaction import redact
+from storage.presence import is_dir, is_file
 
 DATED = "%Y%m%dT%H%M%SZ"
 """The name of a scheduled backup, in UTC."""
@@ -52,7 +53,7 @@ def writing(place: str, endpoint: str = "") -> Iterator[Path]:
             if client.list_objects_v2(Bucket=bucket, Prefix=prefix, MaxKeys=2)["KeyCount"] > 1:
                 raise PlaceTaken(f"{place} is not empty; choose a new prefix. Nothing was changed.")
             yield Path(tmp)
-            names = [str(path.relative_to(tmp)) for path in Path(tmp).rglob("*") if path.is_file()]
+            names = [str(path.relative_to(tmp)) for path in Path(tmp).rglob("*") if is_file(path)]
             for name in sorted(names, key=MANIFEST.__eq__):
                 written.append(prefix + name)
                 client.upload_file(f"{tmp}/{name}", bucket, prefix + name)
@@ -76,7 +77,7 @@ def _remove(client: Any, bucket: str, keys: Sequence[str]) -> None:
 def reading(place: str, endpoint: str = "") -> Iterator[Path]:
     """Yield a directory with the backup."""
     if "://" not in place:
-        if not Path(place).is_dir():
+        if not is_dir(Path(place)):
             raise BackupError(f"{place} is not a directory")
         yield Path(place)
         return
@@ -135,7 +136,7 @@ def delete_dated(parent: str, endpoint: str, names: Sequence[str]) -> None:
             continue
         with suppress(FileNotFoundError):  # another host is deleting it too
             for part in Path(parent, name).iterdir():
-                if part.is_dir() and part.name != UNFINISHED:
+                if is_dir(part) and part.name != UNFINISHED:
                     shutil.rmtree(part)
             shutil.rmtree(Path(parent, name))
 

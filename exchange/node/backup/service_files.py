@@ -12,6 +12,7 @@ from exchange.files.live_copy import NamedContent, read_tree
 from exchange.node.backup.layout import Backup, BackupError
 from exchange.rpc.access.sealed_secrets import SecretBox
 from storage.durable import write_durably
+from storage.presence import is_file
 
 SERVICES = "services"
 TOKENS_FILE: Final = "tokens.toml"
@@ -47,7 +48,7 @@ def read_database(service: str, url: str) -> Iterator[NamedContent]:
         yield f"{SERVICES}/{service}/store.pgdump", postgres.dump(service, url)
         return
     path = Path(rest[1:].partition("?")[0])
-    if not scheme.startswith("sqlite") or not path.is_file():
+    if not scheme.startswith("sqlite") or not is_file(path):
         raise BackupError(f"{service}.database is neither PostgreSQL nor an existing SQLite file")
     yield from read_tree(f"{SERVICES}/{service}/store.sqlite", path)
 

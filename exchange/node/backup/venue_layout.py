@@ -22,6 +22,7 @@ from exchange.node.backup.restore import restore_point
 from storage.encryption.cipher import Cipher
 from storage.encryption.master_key import master_key
 from storage.errors import CorruptionError, EncryptionError
+from storage.presence import exists, is_file
 
 FORMAT: Final = 1
 MANIFEST, SHARDS, STORES = "venue.json", "shards", "stores"
@@ -85,7 +86,7 @@ class VenueBackup:
         self.path = path
         envelope, self.manifest = self._read_manifest()
         for name, expected in self.manifest.files.items():
-            if not (path / name).is_file():
+            if not is_file(path / name):
                 raise self._damaged(name, "the file is missing")
             if layout.checksum(path / name) != expected:
                 raise self._damaged(name, "it is damaged or belongs to another backup")
@@ -121,9 +122,9 @@ class VenueBackup:
         return consistent_cut(timelines) if timelines else ends
 
     def _read_manifest(self) -> tuple[layout.ManifestEnvelope, VenueManifest]:
-        if (self.path / layout.MANIFEST).is_file() and not (self.path / MANIFEST).exists():
+        if is_file(self.path / layout.MANIFEST) and not exists(self.path / MANIFEST):
             raise BackupError(f"{self.path} is the backup of one cluster; use `exctl backup`")
-        if not (self.path / MANIFEST).is_file():
+        if not is_file(self.path / MANIFEST):
             if dated := sorted(self.path.glob(f"????????T??????Z/{MANIFEST}")):
                 raise BackupError(
                     "this folder holds dated backups; add the name of one to its path. The newest "

@@ -41,6 +41,7 @@ from storage.durable import make_directory
 from storage.errors import DiskFaultError
 from storage.lock import DirectoryLock
 from storage.platform import resident_bytes
+from storage.presence import exists
 
 log = logging.getLogger("lockstep.node")
 
@@ -165,7 +166,7 @@ class ArbiterNode:
     async def _watch_disk(self) -> None:
         while True:
             await asyncio.sleep(DISK_CHECK_PERIOD_S)
-            if not (self._path / REGISTER_FILE).exists():
+            if not exists(self._path / REGISTER_FILE):
                 self._on_fault(DiskFaultError(self._path, f"{REGISTER_FILE} in it is gone"))
                 return
             self._disk.note(time.monotonic(), free_bytes(self._path))

@@ -21,6 +21,7 @@ from storage.errors import DataDirectoryAccessError, ForeignDataError
 from storage.lock import DirectoryLock
 from storage.log_records import REPLAYABLE_KEY
 from storage.marker import MARKER_FILE, read_marker
+from storage.presence import exists, is_file
 
 log = logging.getLogger("lockstep.node")
 
@@ -65,11 +66,11 @@ def _adopt_arbiter_directory(path: Path) -> None:
     That would replace any stores, so a directory with a subdirectory is never adopted.
     """
     try:
-        if (path / MARKER_FILE).exists() or not (path / REGISTER_FILE).is_file():
+        if exists(path / MARKER_FILE) or not is_file(path / REGISTER_FILE):
             return
         lock = DirectoryLock.acquire(path)
         try:
-            if all(one.is_file() or one.name == "lost+found" for one in path.iterdir()):
+            if all(is_file(one) or one.name == "lost+found" for one in path.iterdir()):
                 write_durably(path / CREATING_FILE, b"")
                 log.warning("%s holds only a vote; adding an empty log", path)
         finally:

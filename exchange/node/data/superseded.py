@@ -10,6 +10,7 @@ from typing import Final
 
 from exchange.errors import OperatorFault
 from storage.durable import write_durably
+from storage.presence import exists
 
 SUPERSEDED_FILE: Final = "SUPERSEDED"
 
@@ -22,7 +23,7 @@ def supersede(data_dir: Path, why: str) -> None:
 def refuse_superseded(data_dir: Path) -> None:
     """Raise OperatorFault if the generation of this directory is over."""
     path = data_dir / SUPERSEDED_FILE
-    if path.exists():
+    if exists(path):
         raise OperatorFault(f"{path.read_text().strip()} ({path} keeps it from starting)")
 
 

@@ -10,6 +10,7 @@ import msgspec
 from exchange.config.cluster_config import REGISTER_FILE, ClusterConfig
 from exchange.errors import OperatorFault
 from storage.durable import write_durably
+from storage.presence import exists
 
 INSTANCES_FILE: Final = "instances.json"
 
@@ -18,7 +19,7 @@ def record_instances(directory: Path, cluster: ClusterConfig, own: str) -> None:
     """Store the configured instances durably. Raises OperatorFault for a retired one."""
     path = directory / INSTANCES_FILE
     try:
-        known = msgspec.json.decode(path.read_bytes(), type=dict[str, int]) if path.exists() else {}
+        known = msgspec.json.decode(path.read_bytes(), type=dict[str, int]) if exists(path) else {}
     except (msgspec.DecodeError, UnicodeError) as error:
         raise OperatorFault(f"{path} is damaged ({error}); copy it from another voter") from error
     raised = {}
@@ -30,7 +31,7 @@ def record_instances(directory: Path, cluster: ClusterConfig, own: str) -> None:
             )
         if now > before:
             raised[name] = now
-    if own in raised and (directory / REGISTER_FILE).exists():
+    if own in raised and exists(directory / REGISTER_FILE):
         raise OperatorFault(
             f"{directory} holds the vote of an earlier instance of {own}; start instance "
             f"{raised[own]} with an empty directory"

@@ -20,6 +20,7 @@ from storage.archive import ArchiveChild, ArchiveError
 from storage.archive_copy import MissingRange
 from storage.data_directory import DataDirectory
 from storage.log_records import REPLAYABLE_KEY
+from storage.presence import exists
 
 log = logging.getLogger("lockstep.node")
 
@@ -155,7 +156,7 @@ class ArchiveFiller:
 
     def _check_room(self) -> None:
         archive = self._data.archive_path
-        disk = shutil.disk_usage(archive if archive.exists() else self._data.path)
+        disk = shutil.disk_usage(archive if exists(archive) else self._data.path)
         spare = self._config.limits.disk_reserve_bytes + min(disk.total // 10, SPARE_BYTES)
         if disk.free < spare:
             raise ArchiveError(

@@ -20,6 +20,7 @@ from replication.loop_thread import run_at_full_priority
 from storage.errors import CorruptionError
 from storage.events import REPLAY_ACTION
 from storage.marker import MARKER_FILE
+from storage.presence import exists
 
 log = logging.getLogger("lockstep.node")
 
@@ -69,7 +70,7 @@ def crash_requests_repair(directory: Path) -> Iterator[None]:
     """A damaged page can crash LMDB. The traceback of a crash then becomes the request."""
     with ExitStack() as stack:
         with suppress(OSError):  # opening the directory says what is wrong
-            if (directory / MARKER_FILE).exists() and not faulthandler.is_enabled():
+            if exists(directory / MARKER_FILE) and not faulthandler.is_enabled():
                 file = stack.enter_context((directory / REQUEST_FILE).open("a"))
                 faulthandler.enable(file, all_threads=False)
                 stack.callback(faulthandler.disable)

@@ -38,6 +38,7 @@ from exchange.services.runtime.state.store import Store
 from exchange.services.runtime.state.store_errors import BEHIND, StoreUnavailable
 from exchange.services.runtime.state.store_rewind import RewindResult
 from storage.durable import make_directory, new_file
+from storage.presence import exists
 
 BLOCK_RECORDS = 32_768
 LINGER_MS = LONG_PAGE_MS
@@ -194,7 +195,7 @@ class AuditRecorder:
             head = decode_stored("a row of audit_segments", row.head, SignedTreeHead)
             if head.first < self.store.marks.get(MOVED, 0):
                 return
-            if not (self._folder / head.segment).exists():
+            if not exists(self._folder / head.segment):
                 keys = await self.public_keys()
                 counts = {key.key_id: count for count, key in enumerate(keys, 1)}
                 keys_then = keys[: counts.get(head.key_id)]  # as in the first file
@@ -203,7 +204,7 @@ class AuditRecorder:
     def _write_segment(self, head: SignedTreeHead, keys: list[PublicKey]) -> None:
         path = self._folder / head.segment
         head.verify(keys)
-        if path.exists():
+        if exists(path):
             with path.open("rb") as file:
                 if proofs.verify(file, keys).head != head:
                     raise NotAuthentic(f"{path} exists with other records; move it away")

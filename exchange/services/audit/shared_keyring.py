@@ -13,6 +13,7 @@ from exchange.services.audit.schema import TIP
 from exchange.services.audit.trail import TrailTip
 from exchange.services.runtime.personal_data import Sealer
 from exchange.services.runtime.state.shared_files import read_shared, write_shared
+from storage.presence import exists
 
 SERVICE = "audit"
 
@@ -26,7 +27,7 @@ class SharedKeyring(Keyring):
 
     def refresh_file(self) -> None:
         """Bring an imported key file up to date, which also removes its retired private keys."""
-        if self.path.exists() and self.succeeds(Keyring(self.path)):
+        if exists(self.path) and self.succeeds(Keyring(self.path)):
             self.write_file(self.content)
 
     def _store(self, content: bytes, db: sa.Connection | None) -> None:

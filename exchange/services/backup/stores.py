@@ -16,6 +16,7 @@ from exchange.files import postgres
 from exchange.files.live_copy import StoreError, read_tree, unreadable_files
 from exchange.services.backup.poolers import dump_directly
 from exchange.services.runtime.definition import load_service, service_names
+from storage.presence import exists
 
 FILE, DUMP, DATABASE, LEFT_OUT = "file", "dump", "database", "left out"
 HANDED_OVER: Final = "handed over"
@@ -113,7 +114,7 @@ class ServiceStores(NamedTuple):
         """The shards that a home copy's store relies on. Raises StoreError."""
         query = load_service(service).handed_over
         url, path = self.database(service), self.path_of(service, SQLITE_FILE)
-        if query is None or not (postgres.is_postgres(url) or path.exists()):
+        if query is None or not (postgres.is_postgres(url) or exists(path)):
             return []
         import sqlalchemy as sa
 
@@ -158,6 +159,6 @@ class ServiceStores(NamedTuple):
 
 
 def _placed(service: str, default: str, place: Path) -> Iterator[BackupItem]:
-    if not place.exists():
+    if not exists(place):
         yield BackupItem(LEFT_OUT, service, f"{place}, which does not exist")
     yield from (BackupItem(FILE, service, *one) for one in read_tree(default, place))

@@ -8,6 +8,7 @@ from exchange.errors import OperatorFault
 from exchange.model.venue.findings import Finding
 from exchange.services.clearing.config import Config
 from exchange.services.runtime import Context, Service
+from storage.presence import is_dir
 
 
 async def run(ctx: Context[Config]) -> None:
@@ -28,7 +29,7 @@ async def run(ctx: Context[Config]) -> None:
     from exchange.services.runtime.cold.mover import ColdMover
 
     for folder in ctx.config.font_dirs:
-        if not ctx.path(folder).is_dir():
+        if not is_dir(ctx.path(folder)):
             raise OperatorFault(f"clearing.font_dirs: {ctx.path(folder)} is not a folder")
     couriers = NoticeQueues(ctx)
     await ctx.lease()

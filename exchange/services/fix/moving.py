@@ -14,6 +14,7 @@ from exchange.services.runtime.moving.source import MovingStore
 from exchange.services.runtime.state.checkpoint import read_checkpoint
 from exchange.services.runtime.state.commit_count import buffered_in
 from exchange.services.runtime.state.store import Store, sqlite_url
+from storage.presence import exists
 
 
 def settle_for_move(moving: MovingStore) -> None:
@@ -24,7 +25,7 @@ def settle_for_move(moving: MovingStore) -> None:
     try:
         with closing(BufferedStore(engine, moving.folder, fsync=True)) as store:
             stored = max((row.revision for row in store.sessions()), default=0)
-            if marker.exists() or stored < newest:
+            if exists(marker) or stored < newest:
                 store.mark_outdated()
             if store.read("SELECT 1 FROM fix_notes WHERE topic = ? AND comp_id != ''", OUTDATED):
                 moving.notes.append("some FIX sessions must log on with ResetSeqNumFlag=Y")

@@ -15,6 +15,7 @@ from pathlib import Path
 from exchange.services.fix.redo_v1 import SUPERSEDED, read_file
 from exchange.services.runtime.state.rebuilding import SUFFIX
 from storage.durable import PARTIAL, PRIVATE, fsync_directory, move_durably, write_durably
+from storage.presence import exists
 from storage.wal import WriteAheadLog, inspect_wal
 from storage.wal_format import Lap
 
@@ -30,7 +31,7 @@ def read_records(directory: Path) -> Iterator[bytes]:
     """The valid records of both formats, in any order."""
     for name in NAMES:
         yield from read_file(directory / name)[0]
-    if (path := directory / WAL_NAME).exists():
+    if exists(path := directory / WAL_NAME):
         yield from (body[_NUMBERS.size :] for body in inspect_wal(path, FILE_BYTES).bodies)
 
 
@@ -43,8 +44,8 @@ def find_loss(directory: Path, is_applied: Callable[[bytes], bool]) -> str:
         if read_file(directory / name)[1]:
             return f"{directory / name} has a damaged record"
     path, marker = directory / WAL_NAME, directory / NAMES[0]
-    if not path.exists():
-        return f"{path} is missing" if marker.exists() and marker.read_bytes() == SUPERSEDED else ""
+    if not exists(path):
+        return f"{path} is missing" if exists(marker) and marker.read_bytes() == SUPERSEDED else ""
     found = inspect_wal(path, FILE_BYTES)
     if not found.is_end_proven:
         return f"the end of {path} is damaged or torn"
@@ -59,7 +60,7 @@ def find_loss(directory: Path, is_applied: Callable[[bytes], bool]) -> str:
 def set_aside(directory: Path) -> None:
     """Keep the files of a damaged log under other names."""
     for name in (*NAMES, WAL_NAME):
-        if (path := directory / name).exists():
+        if exists(path := directory / name):
             move_durably(path, directory / f"{name}{SUFFIX}")
 
 
@@ -122,7 +123,7 @@ class RedoLog:
     def remove(self) -> None:
         """Delete the log, whose records the database has. Any release can then open the store."""
         for name in (NAMES[0], WAL_NAME):
-            if (path := self._directory / name).exists():
+            if exists(path := self._directory / name):
                 path.unlink()
                 fsync_directory(self._directory)
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from xxhash import xxh3_64_intdigest
 
 from exchange.model.versions.stored_format import check_format
+from storage.presence import exists
 
 _MAGIC, _VERSION = b"FIX redo", 2
 _HEADER = struct.Struct("<8sIQ")  # magic, version, seed
@@ -25,7 +26,7 @@ SUPERSEDED = _HEADER.pack(_MAGIC, _VERSION, 0)
 
 def read_file(path: Path) -> tuple[list[bytes], bool]:
     """The leading valid records, and whether damage follows them. Raises Unreadable."""
-    data = path.read_bytes() if path.exists() else b""
+    data = path.read_bytes() if exists(path) else b""
     if len(data) < _HEADER.size:
         return [], False
     magic, version, seed = _HEADER.unpack_from(data)

@@ -13,6 +13,7 @@ from exchange.services.runtime import Context, Service
 from exchange.services.runtime.moving.source import MovingStore
 from exchange.services.runtime.state.store_errors import BEHIND
 from storage.durable import fsync_directory
+from storage.presence import exists
 
 TIME_SLICE_NS = 700_000
 """Just above the slice of a node's native loop, which should still run first."""
@@ -48,7 +49,7 @@ async def run(ctx: Context[Config]) -> None:
             gateway.native.forget_templates()
 
     with closing(store):
-        if (marker := ctx.data_dir / RESTORED_FILE).exists() or BEHIND in database.marks:
+        if exists(marker := ctx.data_dir / RESTORED_FILE) or BEHIND in database.marks:
             store.mark_outdated()
             await ctx.notice(
                 "the store is from a backup, or went back; sessions must reset their numbers"

@@ -10,6 +10,7 @@ from exchange.errors import OperatorFault
 from exchange.services.history.dbn import DbnOptions, write_definitions, write_view
 from exchange.services.runtime.history.duck import literal
 from storage.durable import new_file
+from storage.presence import is_dir
 
 # ruff: noqa: S608 - the caller's own SQL, run on the caller's machine
 
@@ -20,7 +21,7 @@ def format_of(path: Path) -> str:
     """The format that a file name asks for."""
     if (form := path.suffix.lower().lstrip(".")) not in FORMATS:
         raise OperatorFault(f"{path} must end in .parquet, .csv or .dbn")
-    if not path.parent.is_dir():
+    if not is_dir(path.parent):
         raise OperatorFault(f"there is no directory {path.parent}")
     return form
 

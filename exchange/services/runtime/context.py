@@ -54,6 +54,7 @@ from exchange.services.runtime.state.checkpoint import read_checkpoint, write_ch
 from exchange.services.runtime.state.rebuilding import SUFFIX, set_aside
 from exchange.services.runtime.state.rewinding import NOTICES_FILE, OperatorNotices, Rewinds
 from exchange.services.runtime.state.store_errors import LOST_AT
+from storage.presence import exists
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
@@ -262,7 +263,7 @@ class Context[C](Clients):
     @property
     def has_checkpoint(self) -> bool:
         """Whether a checkpoint was ever saved, even one that could not be read."""
-        return any((self.data_dir / f"checkpoint{end}").exists() for end in ("", SUFFIX))
+        return any(exists(self.data_dir / f"checkpoint{end}") for end in ("", SUFFIX))
 
     def load_checkpoint(self) -> tuple[Position, bytes]:
         """What `save_checkpoint` stored last; the start of the stream if that cannot be read."""

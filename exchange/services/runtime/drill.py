@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from exchange.errors import OperatorFault
 from exchange.files import postgres
+from storage.presence import exists
 
 DRILL_FILE: Final = "DRILL"
 """The id of the drill's cluster, then its own databases, one HOST:PORT/NAME a line."""
@@ -37,7 +38,7 @@ IGNORED: Final = {
 
 def is_drill(data_dir: str | Path) -> bool:
     """Whether `exctl venue restore --drill` made a data directory."""
-    return Path(data_dir, DRILL_FILE).exists()
+    return exists(Path(data_dir, DRILL_FILE))
 
 
 def require_own_cluster(data_dir: Path, cluster_id: str) -> None:

@@ -17,6 +17,7 @@ from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
 from exchange.model.units import NS_PER_S
 from storage.durable import fsync_directory, new_file
+from storage.presence import exists
 
 PUBLIC_TABLES = ("trades", "quotes", "candles", "adjustments", "funding")
 TABLES = (*PUBLIC_TABLES, "orders", "events", "images")
@@ -74,7 +75,7 @@ class LocalFiles:
     def write(self, name: str, data: bytes) -> None:
         """Create or replace a file, atomically and durably."""
         path = self.root / name
-        if not path.parent.exists():
+        if not exists(path.parent):
             self._durable_folders.discard(path.parent)
             path.parent.mkdir(parents=True, exist_ok=True)
         with new_file(path, partial=self.root / ".partial") as file:

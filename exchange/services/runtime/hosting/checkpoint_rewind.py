@@ -15,6 +15,7 @@ from exchange.services.runtime.definition import Service
 from exchange.services.runtime.state.checkpoint import read_checkpoint, write_checkpoint
 from exchange.services.runtime.state.rewinding import known_forks
 from storage.durable import write_durably
+from storage.presence import exists
 
 
 async def rewind_checkpoint(ctx: Context[Any], service: Service) -> None:
@@ -28,7 +29,7 @@ async def rewind_checkpoint(ctx: Context[Any], service: Service) -> None:
     except Unreadable:
         return  # `load_checkpoint` sets it aside
     held = {shard.number: Position() for shard in ctx.shards} | {0: position}
-    if path.exists() and (rewind := await ctx.rewinds.due(held, {0: known})):
+    if exists(path) and (rewind := await ctx.rewinds.due(held, {0: known})):
         aside = path.with_name(f"checkpoint.before-{rewind.tag}")
         await asyncio.to_thread(write_checkpoint, aside, position, state)
         seq = rewind.kept[0] if service.rewind else 0

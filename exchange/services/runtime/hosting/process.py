@@ -29,6 +29,7 @@ from exchange.services.runtime.hosting.readiness import Readiness, states_of
 from exchange.services.runtime.settings import ProcessPlan
 from exchange.services.runtime.state.rewinding import OtherLog
 from exchange.services.runtime.state.store_errors import CannotOpenStore
+from storage.presence import exists
 
 SETTLE_S = 20.0
 WATCH_S = 1.0
@@ -71,7 +72,7 @@ class EndpointsFile:
 
     def keep_current(self, endpoints: dict[str, str]) -> None:
         """Write it again if it differs or is gone."""
-        if endpoints != self._written or not self._path.exists():
+        if endpoints != self._written or not exists(self._path):
             before, self._problem = self._problem, self._write(endpoints)
             if self._problem not in {"", before}:
                 log.warning("%s is out of date: %s", self._path, self._problem)

@@ -33,6 +33,7 @@ from exchange.services.runtime.state.rewinding import NOTICES_FILE
 from exchange.services.runtime.state.shared_files import read_shared, write_shared
 from exchange.services.runtime.state.shared_outbox import QUEUE_FILE, create_outbox, set_queue_aside
 from exchange.services.runtime.state.store import MIGRATION_TIMEOUTS, STATE, Store, prepare_database
+from storage.presence import exists, is_file
 
 MOVE_FILE = "moved"
 """The shared file that has the id of the move which brought a service's store."""
@@ -99,9 +100,9 @@ class StoreMove:
             return None
         folder = Path(settings.data_dir, name)
         path = Path(sa.make_url(own_url).database or "") if own_url else folder / "store.sqlite"
-        if own_url and not path.is_file():
+        if own_url and not is_file(path):
             raise OperatorFault(f"{name}.database names {path}, which does not exist")
-        if not path.exists():
+        if not exists(path):
             return None
         is_aside = moved_files.move_id_of(path)
         rows_path = moved_files.moved_path(path) if is_aside else path
@@ -121,7 +122,7 @@ class StoreMove:
             self._refuse_other_data(db, pending, joins=joins)
         for store in pending:
             moved_files.require_room(store.path)
-            if not store.rows_path.exists():
+            if not exists(store.rows_path):
                 raise OperatorFault(f"the {store.name} store has moved to another database")
         return pending
 
@@ -164,7 +165,7 @@ class StoreMove:
         service = self._plan.services[store.name]
         if service.before_move:
             service.before_move(store)
-        if (notices := store.folder / NOTICES_FILE).exists():
+        if exists(notices := store.folder / NOTICES_FILE):
             store.files[NOTICES_FILE] = notices.read_bytes()
         with closing(sqlite3.connect(store.rows_path)) as source:
             source.execute("PRAGMA journal_mode = DELETE")  # so that the one file has every commit
@@ -176,7 +177,7 @@ class StoreMove:
             db.execute(STATE.insert().values(row))
         for name, content in store.files.items():
             write_shared(db, store.name, name, content)
-        if (store.folder / QUEUE_FILE).exists():
+        if exists(store.folder / QUEUE_FILE):
             create_outbox(db, store.name, store.folder)
         self._report(f"{store.name}: {count} rows copied and verified")
 

@@ -26,6 +26,7 @@ from xxhash import xxh3_64_intdigest
 
 from exchange.services.runtime.state.store_errors import CannotOpenStore, StoreWentBack
 from storage.durable import fsync_directory
+from storage.presence import exists, is_file
 
 _FILE = struct.Struct("<8sQQ?")  # writer, cluster, commits, whether a loss is still to be handled
 _BUFFERED_AT, _FILE_BYTES = 32, 40
@@ -96,7 +97,7 @@ def is_missing_table(error: BaseException) -> bool:
 
 def buffered_in(path: Path) -> int:
     """`CommitCount.buffered` of a service that is not running; 0 without its file."""
-    content = path.read_bytes() if path.exists() else b""
+    content = path.read_bytes() if exists(path) else b""
     return int.from_bytes(content[_BUFFERED_AT:_FILE_BYTES], sys.byteorder)
 
 
@@ -205,7 +206,7 @@ class CommitCount:
     ) -> bool:
         """Mark an SQLite store as open. Returns whether its file is a copy of the last one used."""
         file = Path(db.engine.url.database or "")
-        if db.dialect.name != "sqlite" or self._writer.is_derived or not file.is_file():
+        if db.dialect.name != "sqlite" or self._writer.is_derived or not is_file(file):
             return False
         inode = file.stat().st_ino % 2**63
         _put(db, self._inode_row, inode)

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from exchange.errors import OperatorFault
 from storage.durable import fsync_directory, write_durably
+from storage.presence import exists
 
 SUFFIX = ".moved"
 _HEAD = b"This store has moved to PostgreSQL.\n"
@@ -32,14 +33,14 @@ def move_id_of(path: Path) -> str:
 def require_room(path: Path) -> None:
     """Raise OperatorFault if setting a store aside would overwrite another."""
     aside = moved_path(path)
-    if aside.exists() and not move_id_of(path) and not aside.samefile(path):
+    if exists(aside) and not move_id_of(path) and not aside.samefile(path):
         raise OperatorFault(f"{aside} is left from an earlier move; put it elsewhere")
 
 
 def replace_with_note(path: Path, move_id: str) -> None:
     """Set a closed store aside. A crash leaves the store or the note in its place."""
     aside = moved_path(path)
-    if not aside.exists():
+    if not exists(aside):
         aside.hardlink_to(path)
         fsync_directory(path.parent)
     write_durably(path, _HEAD + f"{move_id}\n".encode())

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
+from storage.presence import exists
+
 SUFFIX = ".unreadable"
 
 
@@ -18,7 +20,7 @@ def move_aside(path: Path, suffix: str) -> None:
     """Add a suffix to the name of a file and its SQLite journals."""
     for journal in ("-wal", "-shm", ""):
         old, new = Path(f"{path}{journal}"), Path(f"{path}{suffix}{journal}")
-        if old.exists():
+        if exists(old):
             old.replace(new)
         else:
             new.unlink(missing_ok=True)

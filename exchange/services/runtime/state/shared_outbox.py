@@ -12,6 +12,7 @@ from sqlalchemy.dialects import postgresql
 from exchange.services.runtime.state.moved_files import SUFFIX
 from exchange.services.runtime.state.store import prepare_database
 from storage.durable import move_durably
+from storage.presence import exists
 
 QUEUE_FILE = "webhooks.sqlite"
 ROWS_AT_ONCE = 100
@@ -39,7 +40,7 @@ def create_outbox(db: sa.Connection, service: str, folder: Path) -> None:
     table, path = outbox_of(service), folder / QUEUE_FILE
     prepare_database(db)
     table.create(db, checkfirst=True)
-    if not path.exists():
+    if not exists(path):
         return
     with closing(sqlite3.connect(path)) as queue:
         queue.row_factory = sqlite3.Row
@@ -52,5 +53,5 @@ def create_outbox(db: sa.Connection, service: str, folder: Path) -> None:
 
 def set_queue_aside(folder: Path) -> None:
     """Rename the SQLite queue, so that its webhooks are not imported again."""
-    if (path := folder / QUEUE_FILE).exists():
+    if exists(path := folder / QUEUE_FILE):
         move_durably(path, path.with_name(QUEUE_FILE + SUFFIX))

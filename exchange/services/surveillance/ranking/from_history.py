@@ -20,6 +20,7 @@ from exchange.services.surveillance.ranking.workspace import (
     Database,
     insert_rows,
 )
+from storage.presence import exists
 
 _PRICE = "(nullif(price, 0) - price_offset) / 10.0 ** price_decimals"
 _QTY_SCALE = "10.0 ** qty_decimals"
@@ -97,7 +98,7 @@ def instrument_rows(
 
 def fetch_period(folder: Path, period: range, archive: HistoryArchive) -> None:
     """Replace a folder with copies of one shard's files of orders and trades for a period."""
-    if folder.exists():
+    if exists(folder):
         shutil.rmtree(folder)
     empty_tables = tables.products([], [], Directory())
     for table in ("orders", "trades"):

@@ -1,0 +1,39 @@
+"""A file that cannot be examined does not count as missing."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from storage.presence import exists, is_dir, is_file
+from tests.tidy_source import sources
+
+PATH_METHOD = re.compile(r"\.(exists|is_file|is_dir)\(\)")
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("file", (True, True, False)),
+        (".", (True, False, True)),
+        ("missing", (False, False, False)),
+        ("file/below", (False, False, False)),
+    ],
+)
+def test_files_and_folders_are_told_apart(tmp_path, name, expected):
+    (tmp_path / "file").touch()
+
+    assert tuple(ask(tmp_path / name) for ask in (exists, is_file, is_dir)) == expected
+
+
+@pytest.mark.parametrize("ask", [exists, is_file, is_dir])
+def test_another_error_is_raised(tmp_path, ask):
+    with pytest.raises(OSError, match="File name too long"):
+        ask(tmp_path / ("long" * 100))
+
+
+def test_the_code_that_keeps_the_log_does_not_use_the_methods_of_path():
+    found = {x.module for x in sources("storage", "replication") if PATH_METHOD.search(x.text)}
+
+    assert found == {"storage.platform"}  # it asks only about /proc
