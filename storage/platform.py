@@ -18,6 +18,7 @@ _CLOCK = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 _SET_PARENT_DEATH_SIGNAL = 1
 _NICE_MAX = 19
 _AUTOGROUP_TRIES = 50
+_CLOSE_ON_EXEC = 0x01  # MFD_CLOEXEC
 _PUNCH_HOLE = 0x02 | 0x01  # FALLOC_FL_PUNCH_HOLE, which needs FALLOC_FL_KEEP_SIZE
 
 
@@ -63,6 +64,21 @@ def punch_hole(fd: int, offset: int, size: int) -> None:
     if fallocate(fd, _PUNCH_HOLE, offset, size):
         error = ctypes.get_errno()
         raise OSError(error, os.strerror(error))
+
+
+def memory_file(name: str) -> int:
+    """Open a file that exists only in memory, on Linux. Raises OSError.
+
+    Pythons built for old systems, such as conda's, lack `os.memfd_create`.
+    """
+    create = getattr(ctypes.CDLL(None, use_errno=True), "memfd_create", None)
+    if create is None:
+        raise OSError(errno.ENOTSUP, os.strerror(errno.ENOTSUP))
+    fd: int = create(name.encode(), _CLOSE_ON_EXEC)
+    if fd < 0:
+        error = ctypes.get_errno()
+        raise OSError(error, os.strerror(error))
+    return fd
 
 
 def resident_bytes() -> int:

@@ -24,7 +24,7 @@ def own_client(endpoints: str | Sequence[str], member: str = "", **options: Any)
     from exchange.rpc.access.key_auth import Delegation
     from exchange.rpc.access.principal import Principal
 
-    names = {"member": member} if member else {"operator": LOCAL}
+    names: dict[str, Any] = {"member": member} if member else {"operator": LOCAL}
     client = AsyncClient(endpoints, token=TOKEN.get(), **options | names)
     if TOKEN.get():
         acting = Delegation("up", principal=Principal(member) if member else None)

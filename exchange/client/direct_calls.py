@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 import threading
 import time
-from collections.abc import Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, cast
 
 import grpc
@@ -56,7 +56,8 @@ class DirectCalls(AsyncClient):
     def __init__(self, client: AsyncClient, thread: LoopThread) -> None:
         vars(self).update(vars(client))
         client = self._plain = twin(client, AsyncClient)
-        self._on_loop, self._run, self._loop = client._command, thread.run, thread.loop
+        self._on_loop: Callable[..., Awaitable[tuple[Any, int]]] = client._command
+        self._run, self._loop = thread.run, thread.loop
         self._in_use = threading.Lock()  # concurrent calls go through the loop
         self._changing = threading.Lock()
         self._line: NodeConnection | None = None

@@ -39,7 +39,7 @@ from storage.env import open_environment
 from storage.errors import StorageError
 from storage.journal import LmdbJournal
 from storage.log_table import LogTable
-from storage.platform import lower_priority_of
+from storage.platform import lower_priority_of, memory_file
 from storage.snapshots import LmdbSnapshotStore
 
 log = logging.getLogger("lockstep.node")
@@ -139,7 +139,7 @@ class _Child:
 
     def run(self) -> tuple[Position, memoryview]:
         """The position that the child reached, and its snapshot. Raises CaptureLost, OSError."""
-        with os.fdopen(os.memfd_create("lockstep-snapshot"), "rb") as file:
+        with os.fdopen(memory_file("lockstep-snapshot"), "rb") as file:
             output = self._output(file.fileno())
             position = msgspec.msgpack.decode(output, type=Position)
             return position, memoryview(mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ))
@@ -151,18 +151,18 @@ class _Child:
             self._process.kill()
 
     # A preexec_fn, user or group would make Popen fork. The child lives while `lifeline` is open.
-    def _output(self, memory_file: int) -> bytes:
+    def _output(self, output_fd: int) -> bytes:
         reader, writer = os.pipe()
         with (
             os.fdopen(reader, "rb") as stdin,
             os.fdopen(writer, "wb") as _lifeline,
             subprocess.Popen(  # noqa: S603 - our own interpreter and module
-                [*self._command, str(memory_file), __version__],
+                [*self._command, str(output_fd), __version__],
                 env=child_environment(),
                 stdin=stdin,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,
-                pass_fds=[memory_file],
+                pass_fds=[output_fd],
                 start_new_session=True,
             ) as process,
         ):

@@ -100,7 +100,8 @@ def plan_account(changes: VenuePlan, entry: Values) -> None:
         changes.needs_rules_10(flag)
     # An approver reads this request, and would take a "0" for a limit of zero.
     given = {field.name: value for field, value in now.ListFields() if value != "0"}
-    plain = pb.AccountLimits(**given | {"member": "", "account": ""})
+    given.update(member="", account="")
+    plain = pb.AccountLimits(**given)
     changes.update("limits", name, was, now, partial(client.set_account_limits, *key, plain))
 
 

@@ -74,7 +74,7 @@ def _rank(track: EventTrack, tracks: Sequence[EventTrack]) -> tuple[float, ...]:
     """Orders, then the deepest book, then the most events, then the earliest of a layout."""
     counts = np.sum([one.counts for one in tracks if one.layout == track.layout], axis=0)
     depth = round(counts[m.LEVEL] / max(counts[m.SNAPSHOT], 1))
-    return not counts[m.ADD], -depth, -counts.sum(), track.spans[0][0]
+    return not counts[m.ADD], -depth, -int(counts.sum()), track.spans[0][0]
 
 
 def _overlap(one: EventTrack, other: EventTrack) -> bool:

@@ -7,6 +7,7 @@ outcome is unknown.
 from __future__ import annotations
 
 import asyncio
+from typing import cast
 
 import grpc
 
@@ -131,7 +132,8 @@ class ClusterCalls(PlainCalls):
             if fault.reason == STALE_DIRECTORY and self.is_routed:  # refused before it did anything
                 await self.shards()
                 view = self._own_cluster()
-                return await view._steer(Routed(request).method(view), request, key)
+                answer = await view._steer(Routed(request).method(view), request, key)
+                return cast("Answer", answer)
             self.failed(fault, line)
             if is_ambiguous(fault):
                 raise OutcomeUnknownError(fault, key, attempts.sent)

@@ -68,9 +68,8 @@ class Revision(NamedTuple):
 
 def number_in(key: bytes) -> int:
     """The number at the end of a key, which orders the keys of one kind and owner."""
-    number: int
     _kind, _owner, number = KEY.unpack(key)
-    return number
+    return int(number)
 
 
 def accounts_of(event: Event) -> tuple[int, ...]:

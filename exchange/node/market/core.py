@@ -473,6 +473,8 @@ class MarketCore:
     async def query[T](self, read: Callable[[Engine], T]) -> T:
         """Run `read` on the engine between two entries, on a thread of its own."""
         found = await self._loop.run_in_executor(self._queries, self._committer.query, read)
+        # A query that ends quickly does not suspend its caller.
+        await asyncio.sleep(0)  # the entries that it has seen are delivered now
         self.catch_up()
         return found
 

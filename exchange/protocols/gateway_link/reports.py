@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Sequence
-from typing import ClassVar
+from typing import Any, ClassVar
 
 import msgspec
 from google.protobuf.timestamp_pb2 import Timestamp
@@ -124,7 +124,7 @@ def read_reports(raw: bytes, at: int = 0) -> tuple[list[PlainReport], int]:
     reports, unpack, head = [], _HEAD.unpack_from, _HEAD.size
     for _ in range(count):
         end = at + raw[at] + (raw[at + 1] << 8)
-        fields = *unpack(raw, at), *raw[at + head : end].decode().split("\0")
+        fields: tuple[Any, ...] = *unpack(raw, at), *raw[at + head : end].decode().split("\0")
         reports.append(PlainReport(*fields))
         at = end
     return reports, at

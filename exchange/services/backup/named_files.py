@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any, Final, NamedTuple
 from urllib.parse import parse_qsl
 
@@ -57,7 +57,9 @@ def named_files(stores: ServiceStores) -> Iterator[NamedFile]:
 
 def settings_of(tables: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, Any, str]]:
     """Each setting's dotted name, its table and its key."""
-    rows = tables.items() if isinstance(tables, dict) else enumerate(tables)
+    rows: Iterable[tuple[Any, Any]] = (
+        tables.items() if isinstance(tables, dict) else enumerate(tables)
+    )
     for key, value in list(rows):
         if isinstance(tables, dict) and value and (*path, key) not in PLACES:
             yield ".".join((*path, key)), tables, key

@@ -18,7 +18,8 @@ def dump_directly(service: str, url: str, tables: Mapping[str, Any]) -> Iterator
 def direct_url(service: str, url: str, tables: Mapping[str, Any]) -> str:
     """Where to dump a database, by the tables of a services.toml. Raises StoreError."""
     address = postgres.address(url)
-    url = tables.get("backup", {}).get("direct_urls", {}).get(address, url)
+    direct_urls: Mapping[str, str] = tables.get("backup", {}).get("direct_urls", {})
+    url = direct_urls.get(address, url)
     if importlib.util.find_spec("psycopg") and _shares_sessions(url):
         raise StoreError(
             f"cannot dump {service}.database through a transaction pooler; name the server in "

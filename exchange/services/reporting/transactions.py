@@ -81,7 +81,7 @@ def _away_lines(job: ReportJob, archive: HistoryArchive) -> Iterator[str]:
                 job.problems.add(f"away fills {lack}")
             job.defaults[f"of away fills are left out, as they {lack}"] += 1
             continue
-        known = {
+        known: dict[str, Any] = {
             "member_id": member_id,
             "account_id": account_id,
             "side": Side.BUY if fill.side == "buy" else Side.SELL,

@@ -5,10 +5,9 @@ from __future__ import annotations
 import asyncio
 
 import pytest
-from grpc import aio
 
 from exchange.api.v1 import cluster_service_pb2 as pb
-from exchange.node_api import server
+from exchange.rpc import steady_server
 from tests.exchange.node_api.raw_call import raw_call
 from tests.exchange.node_api.venue import Venue
 from tests.waiting import TIMEOUT_S, eventually
@@ -37,10 +36,8 @@ async def test_whatever_a_method_is_called_the_others_go_on(venue: Venue) -> Non
 
 async def test_a_node_whose_server_ended_by_itself_stops(monkeypatch: pytest.MonkeyPatch) -> None:
     """It would lead, and hear nobody."""
-    monkeypatch.setattr(
-        server, "build_server", lambda options, doors: aio.server(None, None, doors, options)
-    )
     async with Venue() as venue:
+        monkeypatch.setattr(steady_server, "_handle_rpc", lambda *_: NO_TEXT.decode())
         await answer_to(venue, NO_TEXT)
         await eventually(lambda: bool(venue.faults))
         assert isinstance(venue.faults.pop(), UnicodeDecodeError)

@@ -89,7 +89,7 @@ class Dividends:
         as_given, as_paid = (
             np.abs(np.diff(np.log([x.value for x in y]))).sum() for y in (own, paid)
         )
-        is_adjusted = as_given < as_paid
+        is_adjusted = bool(as_given < as_paid)
         is_clear = abs(as_given - as_paid) > abs(log(shares[own[0].at])) / 3
         if not is_clear:
             is_adjusted = own[0].findings.is_yahoo

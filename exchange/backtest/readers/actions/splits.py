@@ -128,7 +128,7 @@ class Splits:
         if abs(series.jumps[one.at] - size) < abs(size) / 2:
             return one
         start = series.starts[one.at]
-        first, last = np.searchsorted(series.starts, [start - DAY_NS, start + DAY_NS + 1])
+        first, last = np.searchsorted(series.starts, [start - DAY_NS, start + DAY_NS + 1]).tolist()
         first, last = max(min(first, one.at - 1), 1), max(last, one.at + 2)
         errors = np.abs(series.jumps[first:last] - size)
         if errors.min() < abs(size) / 5:

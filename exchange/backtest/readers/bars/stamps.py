@@ -123,7 +123,9 @@ def month_lengths(local: Column, length_ns: int, *, is_end: bool) -> Column | No
     if not _MONTH_NS <= length_ns <= _MONTH_NS + _TURN_NS + HOUR_NS or (local % DAY_NS).any():
         return None
     months = local.astype("M8[ns]").astype("M8[M]")
-    firsts, nexts = (x.astype("M8[ns]").astype(np.int64) for x in (months, months + 1))
+    firsts, nexts = (
+        x.astype("M8[ns]").astype(np.int64) for x in (months, months + np.timedelta64(1, "M"))
+    )
     lengths = local + DAY_NS - firsts if is_end else nexts - local
     return lengths if _mostly(lengths >= nexts - firsts - _TURN_NS) else None
 

@@ -7,6 +7,8 @@ Invariant (R11.2): `order_qty == cum_qty + leaves_qty` while the order is live, 
 
 from __future__ import annotations
 
+from typing import Any
+
 import msgspec
 
 from exchange.errors import InvariantViolation
@@ -197,3 +199,8 @@ def order_state(command: NewOrder, session_id: int, ord_status: int) -> OrderSta
         source=command.source,
         tags=command.tags,
     )
+
+
+def order_from(state: OrderState, entry_ts_ns: int, last_ts_ns: int) -> Order:
+    values: tuple[Any, ...] = *msgspec.structs.astuple(state), entry_ts_ns, last_ts_ns
+    return Order(*values)

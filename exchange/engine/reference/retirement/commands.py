@@ -6,9 +6,7 @@ applies the same bytes. What the engine still holds always wins over a recalled 
 
 from __future__ import annotations
 
-import msgspec
-
-from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.book.order import order_from
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.origin import Origin
@@ -77,7 +75,7 @@ def recall_order(state: State, _out: Emitter, command: RecallOrder, _origin: Ori
         )
     ):
         return
-    order = Order(*(*msgspec.structs.astuple(final), command.entry_ts_ns, command.last_ts_ns))
+    order = order_from(final, command.entry_ts_ns, command.last_ts_ns)
     if command.terms != NO_TERMS:
         order.terms = command.terms
     record = state.retired.order(final.member_id, final.order_id)

@@ -8,7 +8,7 @@ from msgspec.structs import astuple, replace
 
 from exchange.engine.reference.accounts.cash import book_cash
 from exchange.engine.reference.book.late_trades import LateMinute
-from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.book.order import Order, order_from
 from exchange.engine.reference.book.stop_index import TriggeredStop
 from exchange.engine.reference.control import record_store
 from exchange.engine.reference.control.admin import AdminRule, Verdict, refuse
@@ -291,9 +291,7 @@ def _take_orders(state: State, out: Emitter, listing: Listing, parcel: Parcel) -
     orders = {}
     for row in parcel.orders:
         state.last_order_id += 1
-        order = orders[row.order.order_id] = Order(
-            *(*astuple(row.order), row.entry_ts_ns, state.now_ns)
-        )
+        order = orders[row.order.order_id] = order_from(row.order, row.entry_ts_ns, state.now_ns)
         if state.rules_version >= RULES_10:
             order.first_order_id = row.order.identity
         order.order_id, order.instrument_id = state.last_order_id, listing.instrument.instrument_id

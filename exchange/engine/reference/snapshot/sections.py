@@ -11,7 +11,7 @@ from collections.abc import Iterable
 import msgspec
 
 from exchange.engine.port import KillSwitchView
-from exchange.engine.reference.book.order import Order
+from exchange.engine.reference.book.order import order_from
 from exchange.engine.reference.book.stop_index import TriggeredStop
 from exchange.engine.reference.control.timers import TimerKind
 from exchange.engine.reference.orders.idempotency import RememberedOrder, RememberedRequest
@@ -102,8 +102,7 @@ def _order_rows(state: State) -> list[r.OrderRow]:
 
 
 def _load_order(state: State, row: r.OrderRow) -> None:
-    values = msgspec.structs.astuple(row.order)
-    state.add_order(Order(*(*values, row.entry_ts_ns, row.last_ts_ns)))
+    state.add_order(order_from(row.order, row.entry_ts_ns, row.last_ts_ns))
 
 
 def _terms_rows(state: State) -> Iterable[r.TermsRow]:

@@ -24,7 +24,7 @@ def json_text(value: object) -> str:
 
 
 @cache
-def _page_query(size: int, *, is_first: bool) -> sa.Select[Any]:
+def _page_query(size: int, *, is_first: bool) -> sa.Select[int, Any, Any]:
     """The count, last key and joined text of a page. Building it takes longer than running it."""
     rows = _OF_KIND if is_first else _OF_KIND.where(STATE.c.key > sa.bindparam("after"))
     page = rows.order_by(STATE.c.key).limit(size).subquery().c

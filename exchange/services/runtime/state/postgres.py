@@ -75,9 +75,8 @@ def set_deadlines(engine: sa.Engine, timeout_s: float) -> None:
     """Bound the connecting and every statement of an engine that uses psycopg."""
 
     def connect(_dialect: Any, _record: Any, args: Any, options: dict[str, Any]) -> Any:
-        connection = DeadlineConnection.connect(
-            *args, **{"connect_timeout": math.ceil(timeout_s)} | options
-        )
+        defaults: dict[str, Any] = {"connect_timeout": math.ceil(timeout_s)}
+        connection = DeadlineConnection.connect(*args, **defaults | options)
         connection.patience_s = timeout_s
         connection.prepare_threshold = None  # a pooler may give each transaction another session
         return connection

@@ -27,6 +27,7 @@ from replication.protocol import messages as m
 from replication.protocol.native_grant import GrantProgress, NativeGrant
 from storage.format import GENESIS_DIGEST
 from storage.journal import WalLoan
+from storage.platform import memory_file
 from tests.exchange.native.loop.sockets import MIB, Peer, is_readable
 from tests.exchange.native.loop.threads import NativeThread
 
@@ -61,7 +62,7 @@ def new_market():
 
 def memory_wal(stack):
     """The loan of an empty write-ahead log whose flushes cost nothing."""
-    fd = os.memfd_create("wal")
+    fd = memory_file("wal")
     stack.callback(os.close, fd)
     return WalLoan(fd, lap=2, frames=0, end=64, salt=b"saltsalt", entries=0, key_name=b"", key=b"")
 

@@ -195,6 +195,21 @@ async def test_stopping_answers_what_was_admitted_and_takes_no_more() -> None:
         await rig.send(CreateMember("late", "r", "op"))
 
 
+async def test_what_a_quick_query_has_seen_is_delivered_when_it_returns():
+    async with Rig() as rig:
+        loop, delivered = asyncio.get_running_loop(), []
+
+        def finish_at_once(_executor, work, *arguments):
+            loop.call_soon_threadsafe(delivered.append, "entry")
+            result = loop.create_future()
+            result.set_result(work(*arguments))
+            return result
+
+        with mock.patch.object(loop, "run_in_executor", finish_at_once):
+            await rig.core.query(lambda engine: engine.applied_index)
+        assert delivered == ["entry"]
+
+
 async def test_a_snapshot_is_of_one_moment_and_the_index_has_reached_it() -> None:
     indexed: list[int] = []
 
