@@ -18,6 +18,7 @@ from cli.deployment.host_parts import SCRIPTS, STATE, HostPart, folder_files, re
 from cli.local.host_files import listen_address
 from cli.security import pki
 from exchange.config.address import join_address
+from storage.presence import exists
 
 PKI_DIR, ETCD_PKI_DIR = "database-pki", "etcd-pki"
 SERVER, CLIENT, SCRAPER = "database", "services", "prometheus"
@@ -75,7 +76,7 @@ _CLUSTER_SETTINGS = {
 def ensure_certificates(venue: Path, hosts: Sequence[str], *, is_new: bool) -> None:
     """Make those that are missing; the authorities only for a new database. Raises PkiError."""
     for folder, clients in (PKI_DIR, [CLIENT]), (ETCD_PKI_DIR, []):
-        if is_new and not (venue / folder).exists():
+        if is_new and not exists(venue / folder):
             pki.init(venue / folder, [], operators=clients)
     names = [*hosts, "localhost", "127.0.0.1"]
     pki.ensure_service(venue / PKI_DIR, SERVER, names)

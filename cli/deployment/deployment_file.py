@@ -13,6 +13,7 @@ from exchange.errors import OperatorFault
 from exchange.files.documents import load
 from exchange.files.text import replace_text
 from exchange.model.notation.ip_addresses import is_ip_address
+from storage.presence import exists
 
 DEPLOYMENT_FILE = "deployment.toml"
 INSTALLED_FILE = "installed.toml"
@@ -76,17 +77,17 @@ def _check_names(key: str, names: tuple[str, ...]) -> None:
 
 def read_deployment(venue: Path) -> Deployment:
     """That of a directory from `exchange init`. Raises OperatorFault."""
-    if (venue / DEPLOYMENT_FILE).exists():
+    if exists(venue / DEPLOYMENT_FILE):
         return load(venue / DEPLOYMENT_FILE, Deployment)
     deployment = advertised_deployment(venue)
-    if (venue / _SETTINGS).exists() and not deployment.services:
+    if exists(venue / _SETTINGS) and not deployment.services:
         raise OperatorFault(f"{venue} has no {DEPLOYMENT_FILE}, and {_SETTINGS} no advertise_host")
     return deployment
 
 
 def advertised_deployment(venue: Path) -> Deployment:
     """The one host that services.toml names, if any. Releases before 0.5.0 wrote nothing else."""
-    settings = load(venue / _SETTINGS, dict) if (venue / _SETTINGS).exists() else {}
+    settings = load(venue / _SETTINGS, dict) if exists(venue / _SETTINGS) else {}
     host = settings.get("advertise_host")
     return Deployment(services=(host,) if host else ())
 
@@ -94,7 +95,7 @@ def advertised_deployment(venue: Path) -> Deployment:
 def read_installed(venue: Path) -> Deployment | None:
     """None if `exchange install` has never started the venue. Raises OperatorFault."""
     path = venue / INSTALLED_FILE
-    return load(path, Deployment) if path.exists() else None
+    return load(path, Deployment) if exists(path) else None
 
 
 def begin_first_install(venue: Path) -> None:
@@ -102,7 +103,7 @@ def begin_first_install(venue: Path) -> None:
 
 
 def is_first_install(venue: Path) -> bool:
-    return (venue / FIRST_INSTALL_FILE).exists()
+    return exists(venue / FIRST_INSTALL_FILE)
 
 
 def record_installed(venue: Path, deployment: Deployment) -> None:

@@ -17,6 +17,7 @@ from exchange.config.node_config import NodeConfig
 from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
 from storage.durable import make_directory
+from storage.presence import exists
 
 FOLDER, SCRAPE_FILE, SCRAPER = "monitoring", "prometheus.yml", database_cluster.SCRAPER
 
@@ -46,7 +47,7 @@ def write_monitoring(
     folder = venue / FOLDER
     make_directory(folder, pki.DIRECTORY_MODE)
     replace_text(folder / "alerts.yaml", rules_yaml())
-    if not (folder / SCRAPE_FILE).exists():
+    if not exists(folder / SCRAPE_FILE):
         replace_text(folder / SCRAPE_FILE, _HEAD)
     targets = [_metrics_address(node) for node in nodes if node.metrics_listen]
     targets += [join_address(host, METRICS_PORT) for host in deployment.services]

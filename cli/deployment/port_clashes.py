@@ -11,6 +11,7 @@ from cli.deployment.deployment_file import DEPLOYMENT_FILE, Deployment, read_dep
 from cli.deployment.venue_parts import host_of
 from exchange.config.address import join_address, parse_address
 from exchange.config.node_config import NodeConfig, load_config
+from storage.presence import exists
 
 _OTHER_PORT = "choose another --port, or HOST:PORT in --hosts"
 _OTHER_METRICS_PORT = "choose another --metrics-port"
@@ -57,7 +58,7 @@ def port_clashes(directory: Path, venue: Path | None) -> list[str]:
 
 def _listeners(directory: Path) -> Iterator[_Listener]:
     """Those with fixed ports come first, so that a clash is blamed on one that can move."""
-    if (directory / DEPLOYMENT_FILE).exists():
+    if exists(directory / DEPLOYMENT_FILE):
         yield from _fixed_listeners(read_deployment(directory))
     for path in sorted(directory.glob("*/node.toml")):
         yield from _node_listeners(load_config(path))

@@ -21,6 +21,7 @@ from exchange.services.identity.config import Config as IdentityConfig
 from exchange.venue.document import TEMPLATES
 from storage.durable import copy_durably, make_directory, write_durably
 from storage.encryption.master_key import master_key
+from storage.presence import exists
 
 FOLDER, GATEWAY, PERSONAL_KEY = "services", "gateway", "personal.key"
 WEB_PORT, FIX_PORT, METRICS_PORT, FIRST_API_PORT = 8443, 9878, 9200, 7401
@@ -70,7 +71,7 @@ def write_services(
     """
     hosts = [host, *further_hosts]
     write_keys(venue, gateway_names(hosts, public))
-    if (venue / MASTER_KEY).exists():  # for backups
+    if exists(venue / MASTER_KEY):  # for backups
         copy_durably(venue / MASTER_KEY, venue / FOLDER / MASTER_KEY)
 
     def listen(port: int) -> str:

@@ -31,6 +31,7 @@ from exchange.config.node_config import NodeConfig, load_config
 from exchange.errors import OperatorFault
 from exchange.files.documents import load
 from exchange.files.text import read_text
+from storage.presence import exists, is_file
 
 S3_ENVIRONMENT = f"/etc/lockstep/{ENVIRONMENT_FILE}"
 INSTALLED_MASTER_KEY = f"/etc/lockstep/{MASTER_KEY}"
@@ -45,13 +46,13 @@ _DR_WEIGHT = b"[Service]\nCPUWeight=100\n"
 def read_nodes(venue: Path) -> list[NodeConfig]:
     """The configuration of each node that has a folder. Raises OperatorFault."""
     configs = [load_config(path) for path in sorted(venue.glob("*/node.toml"))]
-    if configs and not (venue / PKI_DIR).exists():
+    if configs and not exists(venue / PKI_DIR):
         raise OperatorFault(
             f"{venue} has nodes, but no {PKI_DIR}/. If it is a shard, link {venue / PKI_DIR} to "
             f"the {PKI_DIR}/ of its venue, as in docs/handbook/shards.md. "
             f"Otherwise restore {PKI_DIR}/ from your copy of {venue}"
         )
-    if not configs or not (venue / PKI_DIR / "ca.pem").exists():
+    if not configs or not exists(venue / PKI_DIR / "ca.pem"):
         raise OperatorFault(
             f"{venue} lacks {PKI_DIR}/ or the nodes' folders; name a venue of `exchange init`"
         )
@@ -97,7 +98,7 @@ def database_of(venue: Path, deployment: Deployment) -> str:
 def own_stores(venue: Path) -> dict[str, str]:
     """The `database` of each service whose own table sets one, in place of the shared one."""
     path = venue / FOLDER / SERVICES_FILE
-    tables = load(path, dict).items() if path.exists() else ()
+    tables = load(path, dict).items() if exists(path) else ()
     return {
         name: str(table["database"])
         for name, table in tables
@@ -209,22 +210,22 @@ def _services_settings(venue: Path, host: str, deployment: Deployment) -> str:
 def _copied_files(venue: Path, name: str) -> list[HostFile]:
     """The files of a folder. Certificates come from the authority, which has renewed ones."""
     files = []
-    for path in sorted(path for path in (venue / name).iterdir() if path.is_file()):
+    for path in sorted(path for path in (venue / name).iterdir() if is_file(path)):
         issued = venue / PKI_DIR / path.name
-        source = issued if issued.exists() else path
+        source = issued if exists(issued) else path
         target = INSTALLED_MASTER_KEY if path.name == MASTER_KEY else f"{STATE}/{name}/{path.name}"
         files.append(HostFile(target, source.read_bytes(), LOCKSTEP_USER))
     return files
 
 
 def _key_links(venue: Path, name: str) -> tuple[tuple[str, str], ...]:
-    return ((MASTER_KEY, INSTALLED_MASTER_KEY),) if (venue / name / MASTER_KEY).exists() else ()
+    return ((MASTER_KEY, INSTALLED_MASTER_KEY),) if exists(venue / name / MASTER_KEY) else ()
 
 
 def _s3_files(venue: Path, units: Sequence[str]) -> list[HostFile]:
     """Only root can read the credentials; systemd passes them to these units."""
     source = venue / ENVIRONMENT_FILE
-    if not source.exists():
+    if not exists(source):
         return []
     drop_in = f"[Service]\nEnvironmentFile={S3_ENVIRONMENT}\n".encode()
     drop_ins = [HostFile(f"{UNIT_DIRECTORY}/{x}.d/s3.conf", drop_in, mode=PUBLIC) for x in units]
@@ -234,7 +235,7 @@ def _s3_files(venue: Path, units: Sequence[str]) -> list[HostFile]:
 def _backup_environment(
     venue: Path, nodes: Sequence[ClusterNode], deployment: Deployment
 ) -> HostFile:
-    is_encrypted = (venue / FOLDER / MASTER_KEY).exists()
+    is_encrypted = exists(venue / FOLDER / MASTER_KEY)
     variables = {
         "EXCTL_ENDPOINTS": data_endpoints(nodes),
         "KEEP_DAYS": str(deployment.keep_days),

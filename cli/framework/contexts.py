@@ -16,6 +16,7 @@ from exchange.files.documents import convert, load, parse
 from exchange.files.text import read_text, replace_text
 from exchange.model.notation.spelling import suggestion
 from storage.durable import make_directory
+from storage.presence import exists
 
 PATH_KEYS = ("token_file", "cacert", "cert", "key")
 
@@ -57,7 +58,7 @@ def config_path() -> Path:
 def read_contexts() -> ContextFile:
     """Read the saved connections; there are none without the file. Raises UsageError."""
     try:
-        return load(config_path(), ContextFile) if config_path().exists() else ContextFile()
+        return load(config_path(), ContextFile) if exists(config_path()) else ContextFile()
     except OperatorFault as error:
         raise click.UsageError(str(error)) from error
 
@@ -68,7 +69,7 @@ def context_settings(name: str | None) -> dict[str, Any]:
     name = name or file.current
     if name is None:
         return {}
-    if not path.exists():
+    if not exists(path):
         raise click.UsageError(f"there is no context {name!r}: {path} does not exist")
     if name not in file.contexts:
         names = (", ".join(file.contexts) or "none") + suggestion(name, file.contexts)
@@ -82,7 +83,7 @@ def context_settings(name: str | None) -> dict[str, Any]:
     for key in filter(settings.get, PATH_KEYS):
         typed = Path(settings[key]).expanduser()
         # Release 0.1.0 looked in the working directory, which remains the fallback.
-        if (path.parent / typed).exists() or not typed.exists():
+        if exists(path.parent / typed) or not exists(typed):
             settings[key] = str(path.parent / typed)
     return settings
 
@@ -104,7 +105,7 @@ def save(name: str, new: Context | None = None, *, use: bool) -> None:
     path = config_path()
     if new is not None:
         refuse_taken(name)
-    text = read_text(path) if path.exists() else ""
+    text = read_text(path) if exists(path) else ""
     expected = parse(text)
     if new is not None:
         table = {name: msgspec.to_builtins(new)}

@@ -24,6 +24,7 @@ from exchange.services.runtime.definition import service_names
 from exchange.services.runtime.hosting.config_check import listen_addresses, service_problems
 from exchange.services.runtime.settings import Settings, make_plan
 from exchange.venue.document import Venue, read_venue
+from storage.presence import exists
 
 Table = dict[str, Any]
 
@@ -89,7 +90,7 @@ def _services(path: Path, table: Table) -> list[str]:
     plan = make_plan({}, table, path.parent, str(path))
     stores = ServiceStores(table, path.parent, Path(plan.settings.data_dir))
     named = list(named_files(stores))
-    absent = [one for one in named if one.is_movable and not Path(one.path).exists()]
+    absent = [one for one in named if one.is_movable and not exists(Path(one.path))]
     if absent:
         return [f"{one.setting}: {one.path} does not exist" for one in absent]
     used = [UsedPath("data_dir", stores.data_dir, is_written=True)]

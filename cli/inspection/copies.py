@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from cli.framework.connection import ConnectionSettings
 from cli.inspection.first_difference import ComparedCopy, ComparedState, EventSpan
 from cli.inspection.offline import data_directory_errors
+from storage.presence import is_dir
 
 if TYPE_CHECKING:
     from exchange.client import Client
@@ -27,7 +28,7 @@ def open_copy(place: str, connection: ConnectionSettings) -> Iterator[ComparedCo
 
     A storage error ends the command. Raises UsageError and ClientError.
     """
-    if Path(place).is_dir():
+    if is_dir(Path(place)):
         with _directory(Path(place)) as copy:
             yield copy
         return

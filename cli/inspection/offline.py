@@ -13,6 +13,7 @@ import click
 from cli.framework import exit_codes
 from cli.framework.output import warn
 from cli.local.local_exchange import DEFAULT_DATA
+from storage.presence import is_dir
 
 if TYPE_CHECKING:
     from storage.journal import LmdbJournal
@@ -72,7 +73,7 @@ def data_directory_errors(data: Path) -> Iterator[None]:
     from storage.marker import read_marker
 
     with storage_errors():
-        if not data.is_dir() or read_marker(data) is None:
+        if not is_dir(data) or read_marker(data) is None:
             raise click.UsageError(_instead_of(data))
         yield
 

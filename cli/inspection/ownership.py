@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
+from storage.presence import exists, is_dir
+
 
 @contextmanager
 def keeping_owner(directory: Path) -> Iterator[None]:
@@ -18,9 +20,9 @@ def keeping_owner(directory: Path) -> Iterator[None]:
     """
     with ExitStack() as stack:
         if os.geteuid() == 0:
-            linked = [one for one in directory.glob("*") if one.is_symlink() and one.is_dir()]
+            linked = [one for one in directory.glob("*") if one.is_symlink() and is_dir(one)]
             for folder in (one.resolve() for one in (directory, *linked)):
-                owner = next(one for one in (folder, *folder.parents) if one.exists()).stat()
+                owner = next(one for one in (folder, *folder.parents) if exists(one)).stat()
                 if owner.st_uid and not owner.st_mode & stat.S_ISVTX:
                     before = {path for path, _, _ in _owned_by_root(folder)}
                     stack.callback(_hand_over, folder, owner, before)
@@ -35,7 +37,7 @@ def _hand_over(folder: Path, owner: os.stat_result, before: set[Path]) -> None:
 
 def _owned_by_root(folder: Path) -> Iterator[tuple[Path, str, int]]:
     """Path, name and parent's descriptor. No link is followed, since the owner can make any."""
-    for place, _, files, parent in os.fwalk(folder) if folder.is_dir() else ():
+    for place, _, files, parent in os.fwalk(folder) if is_dir(folder) else ():
         for name in (".", *files):
             with suppress(FileNotFoundError):  # a running node has removed it
                 found = os.stat(name, dir_fd=parent, follow_symlinks=False)

@@ -9,6 +9,7 @@ from exchange.config.cluster_config import REGISTER_FILE
 from replication.raft.journal import check_journal
 from replication.raft.records import batches, records_of
 from storage.data_directory import environment_paths
+from storage.presence import exists, is_file
 from storage.verify import VerifyReport
 from storage.verify_content import StorageFault
 
@@ -17,7 +18,7 @@ ACTION = "Leave the file in place: the voter repairs it while it runs, or at its
 
 def is_arbiter(data: Path) -> bool:
     """Whether the directory holds a vote and no order log."""
-    return (data / REGISTER_FILE).is_file() and not environment_paths(data)[0].exists()
+    return is_file(data / REGISTER_FILE) and not exists(environment_paths(data)[0])
 
 
 def of_arbiter(data: Path) -> VerifyReport:
@@ -28,7 +29,7 @@ def of_arbiter(data: Path) -> VerifyReport:
 def with_register(report: VerifyReport) -> VerifyReport:
     """A verification report, extended by the check of the register's journal. Raises OSError."""
     path = report.path / REGISTER_FILE
-    if not path.is_file():
+    if not is_file(path):
         return report
     if damage := check_journal(path):
         fault = StorageFault(str(path), "", "", damage.removeprefix(f"{path}: "), ACTION)

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from exchange.config.address import parse_address
 from exchange.config.start_faults import try_bind
+from storage.presence import exists, is_dir, is_file
 
 _INSTALLED = re.compile(r"(.*)/var/lib/lockstep/([^/]+)/(node|services)\.toml")
 _ON = frozenset({"yes", "true", "on", "1"})
@@ -94,7 +95,7 @@ def installed_unit(config: Path) -> Unit:
     names = ["lockstep-node@.service", f"lockstep-node@{folder}.service"]
     names = names if match[3] == "node" else ["lockstep-services.service"]
     units = root / "etc/systemd/system"
-    files = [units / name for name in names if (units / name).is_file()][-1:]
+    files = [units / name for name in names if is_file(units / name)][-1:]
     if not files:
         return Unit(root=root)
     drop_ins = {file.name: file for name in names for file in units.glob(f"{name}.d/*.conf")}
@@ -125,10 +126,10 @@ def access_problems(
     user: User, unit: Unit, paths: Iterable[UsedPath], listeners: Mapping[str, str]
 ) -> list[str]:
     """What a user cannot read, write or bind under a unit."""
-    paths = [used for used in paths if used.is_written or used.path.exists()]
+    paths = [used for used in paths if used.is_written or exists(used.path)]
     problems = {used: unit.problem(used) for used in paths}
     existing = {used: _nearest_existing(used.path.resolve()) for used in paths}
-    folders = {path for path in existing.values() if path.is_dir()}
+    folders = {path for path in existing.values() if is_dir(path)}
     may_bind_any = "CAP_NET_BIND_SERVICE" in unit.settings.get("AmbientCapabilities", ())
     with ExitStack() as stack:
         root = os.open(unit.root, os.O_RDONLY)
@@ -147,7 +148,7 @@ def access_problems(
 
 
 def _nearest_existing(path: Path) -> Path:
-    return next(folder for folder in (path, *path.parents) if folder.exists())
+    return next(folder for folder in (path, *path.parents) if exists(folder))
 
 
 def _port_problems(user: User, listeners: Mapping[str, str]) -> Iterator[str]:

@@ -42,6 +42,7 @@ from storage.encryption.keyring import master_for
 from storage.lock import LOCK_FILE
 from storage.marker import MARKER_FILE, read_marker
 from storage.platform import open_files
+from storage.presence import exists, is_dir, is_file
 
 
 def directory_of(pid: int, cluster_id: str) -> Path | None:
@@ -63,9 +64,9 @@ def companions(data: Path, config: Path | None, services: Path | None) -> Iterat
 def left_out(data: Path, services: Path | None) -> Iterator[str]:
     """What the services need and `companions` lacks."""
     config, stores = _stores(services_root(_root(data.absolute())), services)
-    if not stores.data_dir.is_dir():
+    if not is_dir(stores.data_dir):
         yield f"the services' stores, if any: they are not in {stores.data_dir}; see --services"
-    elif services and not config.is_file():
+    elif services and not is_file(config):
         yield "services.toml, and the databases and keys that it names; give it as --services"
     yield from (f"{one.setting}: {one.description}" for one in named_files(stores))
     for name in service_names():
@@ -77,7 +78,7 @@ def left_out(data: Path, services: Path | None) -> Iterator[str]:
 def credentials(data: Path, config: Path | None = None) -> Iterator[NamedContent]:
     """A node's token file and secrets key, and the mark that admits paper trading."""
     config = config or data.absolute().parent / "node.toml"
-    node = load_config(config) if config.is_file() else None
+    node = load_config(config) if is_file(config) else None
     root, tokens = _root(data.absolute()), ""
     yield from read_tree(MARK_FILE, root / MARK_FILE)
     if local_auth.has_auth(root):
@@ -94,12 +95,12 @@ def _root(data: Path) -> Path:
 
 
 def _stores(root: Path, given: Path | None) -> tuple[Path, ServiceStores]:
-    config = given if given and given.is_file() else root / CONFIG_FILE
-    tables = load(config, dict[str, Any]) if config.is_file() else {}
+    config = given if given and is_file(given) else root / CONFIG_FILE
+    tables = load(config, dict[str, Any]) if is_file(config) else {}
     directory = given or root / SERVICES
     if config == given:
         directory = config.parent / str(tables.get("data_dir", Settings().data_dir))
-        if not directory.is_dir():
+        if not is_dir(directory):
             raise BackupError(f"{directory}, the data_dir of {config}, does not exist")
     return config, ServiceStores(tables, config.parent, directory)
 
@@ -163,15 +164,15 @@ def restore(
         ]
         restore_files(backup, staging, secrets_key, is_rewound=last < backup.manifest.last_index)
         local_auth.restore_auth(staging, staging / TOKENS_FILE, configs)
-        if beside and (root / SERVICES).exists():  # those stores are newer, and rewind themselves
+        if beside and exists(root / SERVICES):  # those stores are newer, and rewind themselves
             for path in (staging / SERVICES, staging / SET_ASIDE):
-                if path.exists():
+                if exists(path):
                     shutil.rmtree(path)
             (staging / RESTORED_CONFIG).unlink(missing_ok=True)
         for name in beside:
-            if (staging / name).exists() and (root / name).exists():
+            if exists(staging / name) and exists(root / name):
                 raise BackupError(f"{root / name} exists, and the backup has its own; move it away")
-        if (venue := venue_of(data)) and not served_mark(data.resolve()).exists():
+        if (venue := venue_of(data)) and not exists(served_mark(data.resolve())):
             write_durably(venue / RESTORED_FILE, b"")
         # What makes it startable moves last.
         for path in sorted(staging.iterdir(), key=lambda one: one.name in {MARKER_FILE, NODES_DIR}):

@@ -27,6 +27,7 @@ from exchange.config.node_config import load_config
 from exchange.errors import OperatorFault
 from storage.durable import make_directory, move_durably, write_durably
 from storage.errors import DataDirectoryAccessError, ForeignDataError
+from storage.presence import exists, is_dir
 
 NODES_DIR, PKI_DIR = "nodes", "pki"
 PEER_OFFSET = 100
@@ -74,7 +75,7 @@ class Misplaced(Exception):
 
 def is_cluster(data: Path) -> bool:
     """Whether a directory holds a local cluster."""
-    return (data / NODES_DIR).is_dir()
+    return is_dir(data / NODES_DIR)
 
 
 def read_nodes(data: Path) -> list[LocalNode]:
@@ -82,7 +83,7 @@ def read_nodes(data: Path) -> list[LocalNode]:
 
     Any configuration names them all. Raises OperatorFault if none can be read.
     """
-    directories = {path.name: path for path in (data / NODES_DIR).iterdir() if path.is_dir()}
+    directories = {path.name: path for path in (data / NODES_DIR).iterdir() if is_dir(path)}
     config, faults = None, list[OperatorFault]()
     for _, directory in sorted(directories.items()):
         try:
@@ -168,7 +169,7 @@ def lay_out(
         OSError: there are no free ports.
     """
     data = data.resolve()
-    if data.is_dir() and any(path.name != CONFIG_FILE for path in data.iterdir()):
+    if is_dir(data) and any(path.name != CONFIG_FILE for path in data.iterdir()):
         action = "Choose an empty or a new directory; nothing was changed in this one."
         raise ForeignDataError(data, "it is not empty and holds no cluster", action)
     count = len(kinds)
@@ -195,7 +196,7 @@ def lay_out(
             make_directory(directory)
             text = node_toml(node, nodes, data / PKI_DIR, cluster_id, on_single_copy=on_single_copy)
             write_durably(directory / "node.toml", (text + to_toml(tables or {})).encode())
-        if (data / CONFIG_FILE).exists():
+        if exists(data / CONFIG_FILE):
             for name in (PKI_DIR, NODES_DIR):
                 move_durably(partial / name, data / name)
         else:

@@ -25,6 +25,7 @@ from exchange.files.documents import load
 from exchange.node.cluster.links import cluster_of
 from storage.durable import make_directory, move_durably
 from storage.marker import MARKER_FILE
+from storage.presence import exists
 
 RETIRED_DIR = "retired"
 
@@ -92,7 +93,7 @@ def convert_local(data: Path, name: str) -> None:
     like = next(node.config for node in nodes if node.kind == "data" and node != own)
     for node in nodes:
         write_conversion(node.config, name, like)
-    if not (own.data / MARKER_FILE).exists():
+    if not exists(own.data / MARKER_FILE):
         _stop(own)
     if running(data):
         _start(own)
@@ -107,7 +108,7 @@ def _retire(data: Path, node: LocalNode, successor: ClusterNode | None) -> None:
     _stop(node)
     make_directory(data / RETIRED_DIR)
     folder = node.data if successor else node.directory
-    if folder.exists():
+    if exists(folder):
         move_durably(folder, data / RETIRED_DIR / f"{node.name}-{time.time_ns()}")
     if successor:
         write_entry(node.config, node.name, successor)
@@ -115,12 +116,12 @@ def _retire(data: Path, node: LocalNode, successor: ClusterNode | None) -> None:
 
 def _lay_out(data: Path, others: Sequence[LocalNode], entry: ClusterNode) -> None:
     name = entry.name
-    if not (data / PKI_DIR / f"{name}.pem").exists():
+    if not exists(data / PKI_DIR / f"{name}.pem"):
         try:
             pki.issue(data / PKI_DIR, "node", name, addresses=["127.0.0.1"])
         except pki.PkiError as error:
             raise OperatorFault(str(error)) from error
-    elif not any((data / RETIRED_DIR).glob(f"{name}-*")) and not (data / NODES_DIR / name).exists():
+    elif not any((data / RETIRED_DIR).glob(f"{name}-*")) and not exists(data / NODES_DIR / name):
         raise OperatorFault(f"{data / PKI_DIR} has an identity named {name}; choose another name")
     directory = data / NODES_DIR / name
     make_directory(directory)

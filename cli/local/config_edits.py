@@ -13,6 +13,7 @@ import tomlkit
 from exchange.config.node_config import load_config
 from exchange.files.text import read_text
 from storage.durable import new_file
+from storage.presence import is_file
 
 
 @contextmanager
@@ -36,7 +37,7 @@ def edited(
 def record_key(data: Path, source: str) -> bool:
     """Name the master key in the node.toml beside a data directory; False if there is none."""
     path = data.absolute().parent / "node.toml"
-    if not path.is_file() or Path(load_config(path).data_dir).resolve() != data.resolve():
+    if not is_file(path) or Path(load_config(path).data_dir).resolve() != data.resolve():
         return False
     with edited(path) as document:
         document["encryption"] = {"key": source}

@@ -23,6 +23,7 @@ from exchange.errors import OperatorFault
 from exchange.files.text import replace_text
 from storage.durable import copy_durably, make_directory, move_durably, write_durably
 from storage.encryption.master_key import master_key
+from storage.presence import exists, is_file
 
 MASTER_KEY = "master.key"
 
@@ -64,7 +65,7 @@ def write_cluster(
     to the files before they are moved in. With `encrypts`, the nodes get a master key, which for a
     shard is that of its venue.
     """
-    if directory.exists() and any(directory.iterdir()):
+    if exists(directory) and any(directory.iterdir()):
         raise OperatorFault(f"{directory} is not empty, and keys are never overwritten")
     make_directory(directory.parent)
     # Plain gRPC clients check one name for a whole cluster, so each certificate names every host.
@@ -74,7 +75,7 @@ def write_cluster(
     # Data nodes share it, to decrypt API secrets.
     secrets_key = _secrets_key(venue) if venue else secrets.token_hex(32)
     names, addresses = [node.name for node in nodes], sorted({*hosts, *aliases})
-    staging = directory if directory.exists() else directory.parent  # it may be a mount point
+    staging = directory if exists(directory) else directory.parent  # it may be a mount point
     with tempfile.TemporaryDirectory(dir=staging, prefix=".new") as name:
         new = Path(name)
         try:
@@ -103,7 +104,7 @@ def write_cluster(
         for part in list(new.iterdir()):
             if venue and part.name == PKI_DIR:
                 for issued in part.iterdir():
-                    if not (venue / PKI_DIR / issued.name).exists():
+                    if not exists(venue / PKI_DIR / issued.name):
                         copy_durably(issued, venue / PKI_DIR / issued.name)
             else:
                 move_durably(part, directory / part.name)
@@ -118,7 +119,7 @@ def _write_node(
         copy_durably(venue / PKI_DIR / file, folder / file)
     if node.kind != "arbiter":
         replace_text(folder / SECRETS_KEY_FILE, secrets_key)
-        if (venue / MASTER_KEY).exists():
+        if exists(venue / MASTER_KEY):
             copy_durably(venue / MASTER_KEY, folder / MASTER_KEY)
             settings["encryption"] = {"key": MASTER_KEY}
     write_durably(folder / "node.toml", tomli_w.dumps(settings).encode())
@@ -126,7 +127,7 @@ def _write_node(
 
 
 def _secrets_key(venue: Path) -> str:
-    if not (venue / PKI_DIR / "ca.key").is_file():
+    if not is_file(venue / PKI_DIR / "ca.key"):
         raise OperatorFault(f"{venue} has no {PKI_DIR}/ca.key; name a folder of `exchange init`")
     for file in (*venue.glob(SECRETS_KEY_FILE), *sorted(venue.glob(f"*/{SECRETS_KEY_FILE}"))):
         return file.read_text("utf-8")
@@ -136,7 +137,7 @@ def _secrets_key(venue: Path) -> str:
 def _issue_in_copy(authority: Path, copy: Path, names: list[str], addresses: list[str]) -> None:
     shutil.copytree(authority, copy)
     for name in names:
-        if (taken := authority / f"{name}.pem").exists():
+        if exists(taken := authority / f"{name}.pem"):
             raise OperatorFault(f"{taken} exists; give the shard's directory another name")
         pki.issue(copy, pki.NODE, name, addresses=addresses)
 

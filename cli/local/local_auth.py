@@ -11,6 +11,7 @@ from typing import Any
 import click
 
 from storage.durable import PRIVATE, make_directory, write_durably
+from storage.presence import exists, is_file
 
 TOKENS_FILE = Path("auth/tokens.toml")
 """Authentication is on while this exists in the data directory."""
@@ -24,7 +25,7 @@ SETUP_S = 60.0
 
 def has_auth(data: Path) -> bool:
     """Whether a directory has been started with --auth."""
-    return (data / TOKENS_FILE).exists()
+    return exists(data / TOKENS_FILE)
 
 
 def token_path(data: Path, operator: str = LOCAL) -> Path:
@@ -72,7 +73,7 @@ def turn_on_auth(data: Path, port: int, *, single: bool, shards: int = 0) -> Non
         if shards:
             lay_out_shards(data, shards, port, single=single)
         elif single:
-            if not (data / MARKER_FILE).exists():
+            if not exists(data / MARKER_FILE):
                 open_data(NodeConfig(data_dir=str(data))).close()
         else:
             for node in read_nodes(data) if is_cluster(data) else lay_out(data, port):
@@ -94,7 +95,7 @@ def restore_auth(data: Path, tokens: Path, configs: Sequence[Path]) -> None:
     from exchange.files.text import read_text
 
     if not has_auth(data):
-        text = read_text(tokens) if tokens.is_file() else ""
+        text = read_text(tokens) if is_file(tokens) else ""
         rows = parse(text).get("token", [])
         has_local = any(row.get("name") == LOCAL for row in rows)
         if not has_local and HEADING.decode().strip() not in text:

@@ -17,6 +17,7 @@ from exchange.errors import OperatorFault
 from exchange.model.store.namespaces import SETTINGS
 from exchange.model.venue.editions import default_of
 from storage.durable import write_durably
+from storage.presence import exists
 
 if TYPE_CHECKING:
     from exchange.backtest import Contract, Recording
@@ -71,7 +72,7 @@ class PaperVenue:
             raise click.UsageError("a paper venue needs either --replay or --follow")
         if not is_plain:
             raise click.UsageError("a paper venue runs without --demo and --shards")
-        if not (is_new or (data / MARK_FILE).exists()):
+        if not (is_new or exists(data / MARK_FILE)):
             raise Refusal(f"{data} holds an exchange that is no paper venue; choose another --data")
         with refusing_bad_input():
             if not self._listings:

@@ -18,6 +18,7 @@ from exchange.errors import OperatorFault
 from exchange.model.versions.stored_format import decode_stored
 from storage.durable import PRIVATE, copy_durably, make_directory, write_durably
 from storage.marker import MARKER_FILE
+from storage.presence import exists, is_dir, is_file
 
 SHARDS_FILE, SHARDS_DIR = "shards.json", "shards"
 RESTORED_FILE = "RESTORED"
@@ -61,13 +62,13 @@ class LocalShard(LocalNode):
 
         It is beside the directory until that is made, since a new one must be empty.
         """
-        is_made = is_cluster(self.directory) or (self.directory / MARKER_FILE).exists()
+        is_made = is_cluster(self.directory) or exists(self.directory / MARKER_FILE)
         return self.directory / LOG_FILE if is_made else self.directory.with_suffix(".log")
 
 
 def is_sharded(data: Path) -> bool:
     """Whether a directory holds a local venue with shards."""
-    return (data / SHARDS_FILE).is_file()
+    return is_file(data / SHARDS_FILE)
 
 
 def read_layout(data: Path) -> Layout:
@@ -112,7 +113,7 @@ def lay_out_shards(
         layout = read_layout(data)
         rows, single = layout.shards, layout.single
         port = rows[0].port if port else 0
-    elif data.is_dir() and any(path.name != CONFIG_FILE for path in data.iterdir()):
+    elif is_dir(data) and any(path.name != CONFIG_FILE for path in data.iterdir()):
         raise OperatorFault(f"{data} is not empty and holds no shards; choose a new directory")
     if len(rows) >= count:
         return
@@ -142,8 +143,8 @@ def share_secrets_key(shards: list[LocalShard]) -> None:
     """Give every shard the home shard's key, so that API keys can sign requests on all."""
     home, *others = (one.data / PKI_DIR if is_cluster(one.data) else one.data for one in shards)
     key = home / SECRETS_KEY_FILE
-    if not key.exists():
+    if not exists(key):
         write_durably(key, f"{secrets.token_hex(32)}\n".encode(), PRIVATE)
     for folder in others:
-        if folder.is_dir() and not (folder / key.name).exists():
+        if is_dir(folder) and not exists(folder / key.name):
             copy_durably(key, folder / key.name)

@@ -30,6 +30,7 @@ from cli.security.revocation_list import (
 )
 from exchange.config.node_config import SECRETS_KEY_FILE
 from storage.durable import fsync_directory, make_directory, move_durably
+from storage.presence import exists
 
 CA = "ca"
 NODE, OPERATOR, MEMBER = "node", "operator", "member"
@@ -164,13 +165,13 @@ def ensure_service(directory: Path, name: str, addresses: Sequence[str]) -> None
     One that lacks some is replaced by one that lists its own too. Raises as `issue` does.
     """
     path = directory / f"{name}.pem"
-    if path.exists():
+    if exists(path):
         certificate = _read_certificate(path)
         identity, *listed = _identity(path, certificate).names
         if identity != f"{SERVICE}:{name}":
             raise PkiError(f"{path} is of {identity}, but that name is needed for a service")
         is_complete = {str(_host_name(address).value) for address in addresses} <= set(listed)
-        if is_complete and path.with_suffix(".key").exists():
+        if is_complete and exists(path.with_suffix(".key")):
             return
         _authority(directory)  # before anything is moved
         addresses = list(dict.fromkeys([*listed, *addresses]))
@@ -203,7 +204,7 @@ def renew(old: Path, new: Path, *, days: int = DAYS) -> list[CertificateInfo]:
             public = certificate.public_bytes(serialization.Encoding.PEM)
             _create(folder / f"{serial:x}.pem", public, CERTIFICATE_MODE)
     write_list(new, *_authority(new), _revoked(old))
-    if (old / SECRETS_KEY_FILE).exists() and not (new / SECRETS_KEY_FILE).exists():
+    if exists(old / SECRETS_KEY_FILE) and not exists(new / SECRETS_KEY_FILE):
         _create(new / SECRETS_KEY_FILE, (old / SECRETS_KEY_FILE).read_bytes(), KEY_MODE)
     return made
 

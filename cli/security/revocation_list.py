@@ -15,6 +15,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from storage.durable import write_durably
+from storage.presence import exists
 
 CRL = "crl"
 MODE = 0o644
@@ -25,7 +26,7 @@ CLOCK_SKEW = dt.timedelta(minutes=5)
 def revoked_in(directory: Path) -> list[x509.RevokedCertificate]:
     """What the list in a directory says; [] without one. Raises OSError, ValueError (no list)."""
     path = directory / f"{CRL}.pem"
-    return list(x509.load_pem_x509_crl(path.read_bytes())) if path.exists() else []
+    return list(x509.load_pem_x509_crl(path.read_bytes())) if exists(path) else []
 
 
 def revoked_now(serial_number: int) -> x509.RevokedCertificate:

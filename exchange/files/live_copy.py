@@ -13,6 +13,8 @@ from itertools import count
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from storage.presence import is_dir, is_file
+
 _SETTLE_S: Final = 60
 _ATTEMPTS_MIN: Final = 20
 """One listing of a large store can take most of `_SETTLE_S`."""
@@ -71,8 +73,8 @@ def _settled_files(root: Path) -> list[Path]:
 
 
 def _files(root: Path) -> list[Path]:
-    if not root.is_dir():
-        return [root] if root.is_file() else []
+    if not is_dir(root):
+        return [root] if is_file(root) else []
     found = sorted(root.iterdir())
     return [file for one in found if not one.name.endswith(_LEFT_OUT) for file in _files(one)]
 

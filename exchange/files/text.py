@@ -9,6 +9,7 @@ from pathlib import Path
 from exchange.errors import OperatorFault
 from exchange.redaction import conceal
 from storage.durable import PRIVATE, new_file
+from storage.presence import exists
 
 FILE_BYTES_MAX = 64 << 20
 
@@ -53,5 +54,5 @@ def read_secret(path: Path | str) -> str:
 def replace_text(path: Path, text: str) -> None:
     """Write a file completely or not at all, keeping its mode. A new file is private."""
     path = path.resolve()
-    with new_file(path, path.stat().st_mode if path.exists() else PRIVATE) as file:
+    with new_file(path, path.stat().st_mode if exists(path) else PRIVATE) as file:
         file.write(text.encode())

@@ -1,7 +1,7 @@
 """A gRPC server with an accept loop for each method, made by overriding two private classes.
 
 grpcio's own loop waits on all registered methods again after every call, so that each call costs
-time in the size of the API. Before 1.86, a method name that is not valid text also ends the server.
+time in the size of the API.
 """
 
 from __future__ import annotations

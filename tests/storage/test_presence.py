@@ -33,7 +33,8 @@ def test_another_error_is_raised(tmp_path, ask):
         ask(tmp_path / ("long" * 100))
 
 
-def test_the_code_that_keeps_the_log_does_not_use_the_methods_of_path():
-    found = {x.module for x in sources("storage", "replication") if PATH_METHOD.search(x.text)}
+def test_storage_replication_and_the_commands_do_not_use_the_methods_of_path():
+    checked = sources("storage", "replication", "cli")
+    found = {source.module for source in checked if PATH_METHOD.search(source.text)}
 
     assert found == {"storage.platform"}  # it asks only about /proc

@@ -14,6 +14,7 @@ from cli.commands.data.history import OUT, from_option, to_option
 from cli.framework.params import Whole
 from cli.framework.verb import App
 from exchange.errors import OperatorFault
+from storage.presence import exists, is_file
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
@@ -74,7 +75,7 @@ def output_file(path: Path | None) -> Iterator[IO[bytes]]:
         yield sys.stdout.buffer
         return
     try:
-        is_special = path.exists() and not path.is_file()
+        is_special = exists(path) and not is_file(path)
         with path.open("wb") if is_special else new_file(path.resolve(), PRIVATE) as file:
             yield file
     except OSError as error:

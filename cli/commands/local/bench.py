@@ -12,6 +12,7 @@ import click
 from cli.framework.confirm import confirm
 from cli.framework.params import CODE, NUMBER, Seconds, Whole
 from cli.framework.verb import App, global_options, member_option, with_app, yes_option
+from storage.presence import is_dir
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -130,7 +131,7 @@ def bench_command(
     from cli.bench.plot import plot
     from cli.bench.targets import BenchTarget, check_logins, logins_of
 
-    if path.suffix.lower() != ".svg" or not path.parent.is_dir():
+    if path.suffix.lower() != ".svg" or not is_dir(path.parent):
         raise click.UsageError(f"--plot {path} must be an .svg file in a folder that exists")
     logins = logins_of(keys, app.connection, protocol, member)
     target = BenchTarget(protocol or "grpc", sessions, logins, address, comp_id)

@@ -9,6 +9,7 @@ import click
 from cli.framework.connection import resolve
 from cli.framework.contexts import PATH_KEYS, Context, config_path, read_contexts, save
 from cli.framework.verb import FLAGS, App, Verb, noun, with_app
+from storage.presence import is_file
 
 context = noun("context", "Manage saved connections.")
 
@@ -103,7 +104,7 @@ def add(app: App, name: str, member: str | None, make_current: bool) -> None:
         raise click.UsageError("--cert and --key go together: give both or none")
     for key in given.keys() & PATH_KEYS:
         path = Path(given[key]).expanduser().absolute()
-        if not path.is_file():
+        if not is_file(path):
             raise click.UsageError(f"{key} {path}: no such file")
         given[key] = str(path)
     is_current = make_current or not read_contexts().contexts

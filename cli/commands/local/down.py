@@ -10,6 +10,7 @@ import click
 from cli.framework import exit_codes
 from cli.framework.params import Seconds
 from cli.local.local_exchange import DEFAULT_DATA, forget_endpoint, running, stop
+from storage.presence import is_dir
 
 WAIT_S = 60.0
 DEMO_DATA = Path("var/demo")
@@ -39,7 +40,7 @@ def down_command(data: Path, wait: float) -> None:
         forget_endpoint(data)
         return
     if exchange is None:
-        if data.is_dir():
+        if is_dir(data):
             forget_endpoint(data)  # A killed exchange leaves its endpoint file behind.
         click.echo(f"no exchange runs on {data}")
         if data == DEFAULT_DATA and running(DEMO_DATA):

@@ -12,6 +12,7 @@ from cli.framework.params import EDITION, Whole
 from cli.local.local_exchange import DEFAULT_PORT
 from cli.local.ports import PORT_LAST
 from exchange.errors import OperatorFault
+from storage.presence import exists
 
 if TYPE_CHECKING:
     from cli.deployment.helm_values import HelmRelease
@@ -200,7 +201,7 @@ def init_command(
         retention={} if release else retention_tables(nodes, venue_edition, s3),
         complete=complete,
         on_single_copy=chosen.on_single_copy,
-        encrypts=is_production and (not venue or (venue / MASTER_KEY).exists()),
+        encrypts=is_production and (not venue or exists(venue / MASTER_KEY)),
     )
     is_first = _add_context(context, nodes, (venue or root).resolve() / "pki")
     _show_next_steps(directory, nodes, release, is_shard=bool(venue))
@@ -372,9 +373,9 @@ def _show_s3_steps(directory: Path, release: HelmRelease | None, s3: ObjectStore
     file = directory / ENVIRONMENT_FILE
     if release:
         step = "add --set envSecret=NAME, a Secret with the AWS variables"
-    elif (directory / DEPLOYMENT_FILE).exists() and not (directory / INSTALL_DIR).exists():
+    elif exists(directory / DEPLOYMENT_FILE) and not exists(directory / INSTALL_DIR):
         step = f"fill in {file} first"
-    elif (directory / INSTALL_DIR).exists():
+    elif exists(directory / INSTALL_DIR):
         step = f"fill in {S3_ENVIRONMENT} on the hosts and restart the units; for Compose, {file}"
     else:
         step = f"fill in {file}"
@@ -398,7 +399,7 @@ def _show_next_steps(
     scripts = sorted((directory / INSTALL_DIR).glob("*.sh"))
     for script in scripts:
         click.echo(f"ssh {script.stem} sudo sh < {script}")
-    has_services = (directory / DEPLOYMENT_FILE).exists()
+    has_services = exists(directory / DEPLOYMENT_FILE)
     if has_services and not _is_production(edition_of(directory)):
         click.echo(_EDITION_HINT, err=True)
     if has_services and not scripts:

@@ -28,6 +28,7 @@ from cli.local.up.start_notices import (
 )
 from exchange.model.store.shard_transfer import SHARDS_MAX
 from storage.marker import MARKER_FILE
+from storage.presence import exists
 
 SOURCE = click.Path(exists=True, resolve_path=True, path_type=Path)
 
@@ -257,7 +258,7 @@ def _run_in_this_process(options: _UpOptions, log: Path | None) -> int:
 def _port_of(data: Path, port: int) -> int:
     """A venue that was created with --port 0 keeps free ports, unless --port is given."""
     is_default = click.get_current_context().get_parameter_source("port") is ParameterSource.DEFAULT
-    return 0 if is_default and (data / FREE_PORTS_FILE).exists() else port
+    return 0 if is_default and exists(data / FREE_PORTS_FILE) else port
 
 
 def _report_running(
@@ -337,7 +338,7 @@ def _start_stopped(data: Path) -> int:
 def _refuse_lost_shard(data: Path) -> None:
     from cli.local.shard_files import served_mark
 
-    if not _holds_exchange(data) and served_mark(data.resolve()).exists():
+    if not _holds_exchange(data) and exists(served_mark(data.resolve())):
         _exit_refused(
             f"the data of shard {data.name} is gone from {data}. Put it back, or run "
             f"`exctl backup restore BACKUP --data {data} --halted`"
@@ -348,7 +349,7 @@ def _holds_exchange(data: Path) -> bool:
     from cli.local.cluster_files import is_cluster
     from cli.local.shard_files import is_sharded
 
-    return (data / MARKER_FILE).exists() or is_cluster(data) or is_sharded(data)
+    return exists(data / MARKER_FILE) or is_cluster(data) or is_sharded(data)
 
 
 def _shard_count(data: Path, requested: int | None, *, single: bool) -> int:
@@ -381,7 +382,7 @@ def _refuse_the_other_form(data: Path, *, single: bool) -> None:
 
     if single and is_cluster(data):
         problem = "holds a cluster; start it without --single"
-    elif not single and (data / MARKER_FILE).exists():
+    elif not single and exists(data / MARKER_FILE):
         problem = "holds a single node; start it with --single"
     else:
         return

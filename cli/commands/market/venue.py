@@ -19,6 +19,7 @@ from cli.framework.times import date_order_option
 from cli.framework.verb import App, Verb, with_app, yes_option
 from exchange.files.safe_text import cell_text
 from exchange.files.text import replace_text
+from storage.presence import exists
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
@@ -101,7 +102,7 @@ def export(app: App, template: str | None, out: Path | None) -> None:
     if app.output.form == CSV:
         raise click.UsageError("a venue is not one table; use `exctl instrument list -o csv`")
     if template:
-        if out and out.exists():
+        if out and exists(out):
             raise click.UsageError(f"{out} already exists; a template never replaces a file")
         text = (TEMPLATES / f"{template}.toml").read_text("utf-8")
     elif out.suffix.lower() == ".json" if out else not app.output.is_table:

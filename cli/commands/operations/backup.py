@@ -14,6 +14,7 @@ from cli.framework.times import MOMENT, show_time
 from cli.framework.verb import App, Verb, noun, with_app
 from cli.inspection.offline import file_errors, node_directories
 from cli.local.local_exchange import DEFAULT_PORT
+from storage.presence import exists
 
 if TYPE_CHECKING:
     from exchange.node.backup.layout import Backup
@@ -182,9 +183,9 @@ def restore(
     cells = {"log index": done.log_index, "seq": done.seq, "time": show_time(done.time_ns)}
     app.output.record(facts, {**cells, "state digest": done.state_digest})
     root, venue = services_root(data), venue_of(data)
-    if (root / SET_ASIDE).exists():
+    if exists(root / SET_ASIDE):
         warn(f"services will rebuild from the log; their newer state is in {root / SET_ASIDE}")
-    if (root / RESTORED_CONFIG).exists():
+    if exists(root / RESTORED_CONFIG):
         warn(f"review and rename {root / RESTORED_CONFIG}: it may name the original's databases")
     warn(REVOKE)
     if venue:

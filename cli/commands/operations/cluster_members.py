@@ -14,6 +14,7 @@ from cli.framework.confirm import confirm
 from cli.framework.output import warn
 from cli.framework.verb import App, Verb, with_app, yes_option
 from cli.inspection.offline import data_option, file_errors
+from storage.presence import exists
 
 if TYPE_CHECKING:
     from exchange.config.cluster_config import ClusterConfig, ClusterNode, NodeKind
@@ -167,7 +168,7 @@ def _show_own_steps(path: Path, name: str) -> None:
     from exchange.rpc.access.sealed_secrets import SecretBox
 
     if (config := load_config(path)).node_name == name:
-        if not (key := SecretBox(config).path).exists():
+        if not exists(key := SecretBox(config).path):
             warn(f"copy {key} from a data node, or {name} cannot check signed requests")
         warn(f"give {name} the data nodes' settings, such as [encryption], and then restart it")
 

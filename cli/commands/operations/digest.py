@@ -11,6 +11,7 @@ import click
 
 from cli.framework import exit_codes
 from cli.framework.verb import App, Verb, code_of, print_client_error, with_app
+from storage.presence import is_dir
 
 if TYPE_CHECKING:
     from cli.inspection.copy_digests import CopyDigest
@@ -134,7 +135,7 @@ def _diff(app: App, left: str, right: str) -> None:
 
 # What is neither a directory nor HOST:PORT is the name of a node.
 def _places(app: App, *names: str) -> list[str]:
-    nodes = [name for name in names if ":" not in name and not Path(name).is_dir()]
+    nodes = [name for name in names if ":" not in name and not is_dir(Path(name))]
     if not nodes:
         return list(names)
     from cli.inspection.cluster_view import ask_all

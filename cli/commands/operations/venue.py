@@ -22,6 +22,7 @@ from cli.framework.verb import App, Verb, noun, with_app
 from cli.inspection.offline import file_errors
 from cli.inspection.ownership import keeping_owner
 from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, running
+from storage.presence import exists
 
 if TYPE_CHECKING:
     from cli.recovery.restore import VenueRestore
@@ -251,7 +252,7 @@ def _configured_key(given: dict[str, Any]) -> str:
 
     if given["config"]:
         return load_config(given["config"]).encryption.key
-    if given["services"] and (key := Path(given["services"]).with_name(MASTER_KEY)).exists():
+    if given["services"] and exists(key := Path(given["services"]).with_name(MASTER_KEY)):
         return str(key)
     return ""
 
@@ -270,7 +271,7 @@ def _target(given: dict[str, Any]) -> Path:
 def _has_data(given: dict[str, Any]) -> bool:
     from exchange.node.backup.layout import BackupError
 
-    if ((target := _target(given)) / "INCOMPLETE").exists():
+    if exists((target := _target(given)) / "INCOMPLETE"):
         raise BackupError(f"a restore into {target} was interrupted; empty it")
     return any(path.name != "lost+found" for path in target.glob("*"))
 

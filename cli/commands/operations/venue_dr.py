@@ -19,6 +19,7 @@ from cli.framework.verb import App, Verb, reason_option, with_app, yes_option
 from cli.inspection.offline import file_errors
 from cli.local.local_exchange import running, stop
 from exchange.model.versions.rules_version import RULES_10
+from storage.presence import is_dir
 
 if TYPE_CHECKING:
     from cli.recovery.failback import FailbackChange
@@ -168,7 +169,7 @@ def _on_local_venue(app: App, data: Path, changes: list[FailbackChange]) -> None
 
     exchange("down")
     _change(app, changes)
-    services = [] if (data / DATA_DIR).is_dir() else ["--no-services"]
+    services = [] if is_dir(data / DATA_DIR) else ["--no-services"]
     exchange("up", "--detach", "--no-demo-setup", *services)
     for one in clusters:
         if one not in halted:

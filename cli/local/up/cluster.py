@@ -54,6 +54,7 @@ from cli.local.up.supervisor_loop import (
 from exchange.errors import OperatorFault
 from exchange.node.data.superseded import SUPERSEDED_FILE
 from storage.lock import DirectoryLock
+from storage.presence import exists
 
 if TYPE_CHECKING:
     from exchange.client.messages import GetStatusResponse
@@ -290,7 +291,7 @@ def start_stopped(data: Path, serve: Sequence[str] = SERVE) -> int:
 def warn_of_stopped_nodes(data: Path) -> None:
     """Warn of the nodes that do not run, and say how to bring them back."""
     for node in _stopped(read_nodes(data)):
-        if (node.data / SUPERSEDED_FILE).exists():
+        if exists(node.data / SUPERSEDED_FILE):
             click.echo(
                 f"exchange: {node.name} IS NOT RUNNING: the others went on without it, in another "
                 f"generation; {node.log} says how it comes back",

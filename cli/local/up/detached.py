@@ -16,6 +16,7 @@ from cli.framework import exit_codes
 from cli.local.local_exchange import LOG_FILE, POLL_S, read_endpoint
 from storage.durable import make_directory
 from storage.errors import DataDirectoryAccessError
+from storage.presence import exists
 
 PATIENCE_S = 10.0
 """How often a start reports that it is still waiting, since recovery of a long log takes time."""
@@ -83,7 +84,7 @@ def _wait_until_ready(
             click.echo(f"still starting (pid {child.pid}, log {log_path})", err=True)
             next_notice_at += PATIENCE_S
         time.sleep(POLL_S)
-    if not log_path.exists():  # The child has moved it in.
+    if not exists(log_path):  # The child has moved it in.
         log_path = data / LOG_FILE
     output = log_path.read_bytes()[log_offset:]
     click.echo(output.decode("utf-8", "replace").rstrip(), err=True)

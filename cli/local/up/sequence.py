@@ -23,6 +23,7 @@ from cli.local.paper_venue import PaperVenue
 from cli.local.up.detached import environment
 from cli.local.up.service_errors import print_errors, service_errors
 from cli.local.up.service_process import ServiceProcess, services_notice
+from storage.presence import is_file
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -267,7 +268,7 @@ def _exctl_program() -> str:
     """The path of the `exctl` beside this program, or only its name if the shell finds that one."""
     sibling = Path(sys.argv[0]).with_name("exctl")
     on_path = shutil.which("exctl")
-    if not sibling.is_file():
+    if not is_file(sibling):
         return "exctl"
     if on_path is not None and Path(on_path).samefile(sibling):
         return "exctl"

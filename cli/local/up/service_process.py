@@ -18,6 +18,7 @@ from cli.local.local_auth import SERVICES, has_auth, token_path
 from cli.local.local_exchange import CONFIG_FILE, POLL_S
 from exchange.cancellation import cancel_until_done
 from storage.durable import PRIVATE, write_durably
+from storage.presence import exists
 
 SERVICES_FILE = "services.json"
 LOG_FILE = "services.log"
@@ -109,8 +110,8 @@ class ServiceProcess:
         backoff = Backoff(BACKOFF_S_FIRST, BACKOFF_S_MAX)
         log, retry = self._data / LOG_FILE, self._data / RETRY_FILE
         while True:
-            is_requested = retry.exists()
-            log_offset = log.stat().st_size if log.exists() else 0
+            is_requested = exists(retry)
+            log_offset = log.stat().st_size if exists(log) else 0
             child = self._launch(endpoints, log)
             self._child = child
             # Once its services have started, the child prints its notices as one line of JSON.
@@ -129,7 +130,7 @@ class ServiceProcess:
             if is_requested:
                 retry.unlink(missing_ok=True)
             due_s = time.monotonic() + backoff.next_s()
-            while time.monotonic() < due_s and not retry.exists():  # noqa: ASYNC110 - a file
+            while time.monotonic() < due_s and not exists(retry):  # noqa: ASYNC110 - a file
                 await asyncio.sleep(POLL_S)
 
     def _launch(self, endpoints: str, log: Path) -> subprocess.Popen[bytes]:
@@ -143,9 +144,9 @@ class ServiceProcess:
             command += ["--token-file", str(token_path(data, SERVICES))]
         if self._per_shard:
             command += ["--per-shard"]
-        if self._is_demo and not any((data / name).exists() for name in (CONFIG_FILE, DATA_DIR)):
+        if self._is_demo and not any(exists(data / name) for name in (CONFIG_FILE, DATA_DIR)):
             write_demo_settings(data, sign_up=has_auth(data) and not self._per_shard)
-        if self._config.exists():
+        if exists(self._config):
             command += ["--config", str(self._config)]
         with log.open("ab") as errors:
             return subprocess.Popen(
@@ -207,7 +208,7 @@ def retry_services(data: Path) -> str:
         return ""
     retry, deadline = data / RETRY_FILE, time.monotonic() + START_S
     retry.touch()
-    while retry.exists() and services_error(data, is_starting=False):
+    while exists(retry) and services_error(data, is_starting=False):
         if time.monotonic() > deadline:
             return f"{_still_starting(data)}\n"
         time.sleep(POLL_S)

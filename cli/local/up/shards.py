@@ -52,6 +52,7 @@ from cli.local.up.supervisor_loop import (
 from exchange.cancellation import cancel_until_done
 from storage.durable import make_directory, write_durably
 from storage.lock import DirectoryLock
+from storage.presence import exists
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -189,7 +190,7 @@ class LocalShardedVenue:
             try:
                 # Services read the directory from their own shard, so its copies must be current.
                 restored_mark = self._data / RESTORED_FILE
-                if have_ports_changed or restored_mark.exists():
+                if have_ports_changed or exists(restored_mark):
                     outdated_copies = await client.await_copies(joined)
                     if not outdated_copies:
                         restored_mark.unlink(missing_ok=True)
@@ -222,7 +223,7 @@ class LocalShardedVenue:
         return all(process.endpoints or process.ended is not None for process in self._processes)
 
     def _require_enough_shards(self, serving: _EndpointsByShard, stopped: list[str]) -> None:
-        if stopped and (self._data / RESTORED_FILE).exists():
+        if stopped and exists(self._data / RESTORED_FILE):
             logs = [str(process.shard.log) for process in self._processes if not process.endpoints]
             raise _StartRefused(
                 f"shard {', '.join(stopped)} did not start. A restored venue needs all "

@@ -9,6 +9,7 @@ from pathlib import Path
 import click
 
 import cli
+from storage.presence import exists
 
 _CHECKOUT_FILE = Path(cli.__file__).parents[1] / "requirements.lock"
 
@@ -19,7 +20,7 @@ def _has_native_engine() -> bool:
 
 def describe_single_demo() -> None:
     """Print the engine of a one-node demo and, in a checkout, how to start the native cluster."""
-    if not _CHECKOUT_FILE.exists():
+    if not exists(_CHECKOUT_FILE):
         warn_without_native_engine()
         return
     engine = "the native engine" if _has_native_engine() else "the slower Python engine"

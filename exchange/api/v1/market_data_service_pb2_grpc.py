@@ -5,7 +5,7 @@ import warnings
 
 from exchange.api.v1 import market_data_service_pb2 as exchange_dot_api_dot_v1_dot_market__data__service__pb2
 
-GRPC_GENERATED_VERSION = '1.85.1'
+GRPC_GENERATED_VERSION = '1.86.1'
 GRPC_VERSION = grpc.__version__
 _version_not_supported = False
 

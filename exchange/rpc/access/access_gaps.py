@@ -12,6 +12,7 @@ from exchange.errors import ClientFault, OperatorFault
 from exchange.rpc.access.access_log import AccessLog
 from exchange.rpc.access.sealed_secrets import SecretBox
 from storage.durable import write_durably
+from storage.presence import is_file
 
 log = logging.getLogger("lockstep.gateway")
 
@@ -55,7 +56,7 @@ class CarriedEvents:
 
     def load(self, log_id: str) -> bool:
         """Add the events that a run has saved to the access log. Returns whether it had any."""
-        if not self._path.is_file():
+        if not is_file(self._path):
             return False
         try:
             content = self._box.open(self._path.read_bytes(), log_id)
@@ -85,7 +86,7 @@ class GapMarker:
 
     def open(self) -> None:
         """Report the last run's marker, and write one in case this run is killed."""
-        if self._path.is_file():
+        if is_file(self._path):
             marker = self._path.read_text("utf-8", "replace")
             log_id, _, detail = marker.partition(" ")
             if log_id == self._log.log_id:  # the market reopens, and the log has the events
@@ -128,7 +129,7 @@ class LastRunFile:
 
     def open(self) -> None:
         """Load the previous run into the access log, and name this one."""
-        content = self._path.read_text("ascii", "replace") if self._path.is_file() else ""
+        content = self._path.read_text("ascii", "replace") if is_file(self._path) else ""
         last_run = re.fullmatch(r"(\w+) (\d{1,19})", content)
         if last_run and last_run[1] != self._log.log_id:
             self._log.previous_log_id = last_run[1]

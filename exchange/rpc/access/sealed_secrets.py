@@ -11,6 +11,7 @@ from pathlib import Path
 from exchange.config.node_config import SECRETS_KEY_FILE, NodeConfig
 from exchange.errors import ClientFault, OperatorFault
 from storage.durable import PRIVATE, new_file
+from storage.presence import exists
 
 KEY_CHARS_MIN = 32
 NONCE_BYTES = 12
@@ -63,9 +64,9 @@ class SecretBox:
 
     def _load(self, *, create: bool) -> bytes | None:
         if self._key is None:
-            if create and not self.path.exists():
+            if create and not exists(self.path):
                 create_key_file(self.path)
-            if self.path.exists():
+            if exists(self.path):
                 self._key = self._read()
         return self._key
 

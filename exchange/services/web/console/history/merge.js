@@ -42,7 +42,7 @@ export async function mergedPage(from) {
   const [cursors, rows] = [from.map((cursor) => ({ ...cursor, rows: [...cursor.rows] })), []];
   const newest = (cursor) => (cursor.rows.length ? Date.parse(cursor.rows[0].time) : 0);
   const hasMore = () => cursors.some((cursor) => cursor.rows.length || isSpent(cursor));
-  for (let reads = 0; rows.length < PAGE_ROWS && reads < READS_MAX && hasMore(); ) {
+  for (let reads = 0; rows.length < PAGE_ROWS && reads < READS_MAX && hasMore();) {
     if (cursors.some(isSpent)) {
       await Promise.all(cursors.filter(isSpent).map(read));
       reads++;
