@@ -324,12 +324,12 @@ $(NATIVE): $(BUILD_INPUTS) $(MISSING_MODULES) | $(EDITABLE)
 $(BIN)/python:
 	@found=; \
 	for candidate in $(if $(PY),"$(PY)",python3.14 python3); do \
-	  if "$$candidate" -c 'import sys; sys.exit(sys.version_info < (3, 14))' 2>/dev/null; then \
+	  if "$$candidate" -c 'import sys; sys.exit(sys.version_info[:2] != (3, 14))' 2>/dev/null; then \
 	    found="$$candidate"; break; \
 	  fi; \
 	done; \
 	if [ -z "$$found" ]; then \
-	  echo "make setup: no Python 3.14 or newer found$(if $(PY), at PY=$(PY))." >&2; \
+	  echo "make setup: no Python 3.14 found$(if $(PY), at PY=$(PY))." >&2; \
 	  echo "Install one, or name it: make setup PY=/path/to/python3.14" >&2; \
 	  exit 1; \
 	fi; \

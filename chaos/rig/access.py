@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from exchange.client import AsyncClient, Tls
+from exchange.files.trust import client_context
 
 OPERATOR = "chaos"
 TOKEN_BYTES = 24
@@ -29,7 +30,7 @@ class ClientAccess:
         """What an OUCH client connects with."""
         if self.tls is None:
             return None
-        return ssl.create_default_context(cadata=(self.tls.root_certificates or b"").decode())
+        return client_context(cadata=(self.tls.root_certificates or b"").decode())
 
     def member(self, endpoints: str, name: str, timeout_s: float) -> AsyncClient:
         """A client for a member's orders and executions; on the running event loop."""

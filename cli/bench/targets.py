@@ -25,6 +25,7 @@ from exchange.client.messages import Instrument
 from exchange.config.address import parse_address
 from exchange.errors import OperatorFault
 from exchange.files.text import decode
+from exchange.files.trust import client_context
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.notation.price_scale import PriceScale
 
@@ -182,7 +183,7 @@ async def _address(client: AsyncClient, protocol: str, symbol: str) -> str:
 
 def _tls(connection: ConnectionSettings) -> ssl.SSLContext:
     files = {name: Path(path).expanduser() for name, path in connection.tls.items()}
-    context = ssl.create_default_context(cafile=files.get("cacert"))
+    context = client_context(cafile=files.get("cacert"))
     if "cert" in files:
         context.load_cert_chain(files["cert"], files["key"])
     return context

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import tomllib
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from datetime import date, time
 from functools import cache
 from pathlib import Path
@@ -18,6 +18,8 @@ from exchange.errors import OperatorFault
 from exchange.files.text import read_text
 from exchange.model.notation.spelling import choose, suggestion
 
+NESTING_MAX = 100
+_TOO_DEEP = f"is nested too deeply; the limit is {NESTING_MAX} levels"
 _type_info: Callable[[Any], inspect.Type] = cache(inspect.type_info)
 _PASTED = {"\u00a0": "a no-break space", "\u201c": "curly quotes", "```": "a code fence"}
 
@@ -38,14 +40,29 @@ def parse(text: str, *, parse_float: Callable[[str], Any] = float) -> dict[str, 
         if "\ufffd" in text:
             raise ValueError("it has bytes that are not UTF-8; save it as UTF-8")
         if form == "JSON":
-            return dict(json.loads(text, parse_float=parse_float, object_pairs_hook=_unique))
-        return tomllib.loads(text, parse_float=parse_float)
+            table = dict(json.loads(text, parse_float=parse_float, object_pairs_hook=_unique))
+        else:
+            table = tomllib.loads(text, parse_float=parse_float)
     except ValueError as error:
         pasted = next((name for mark, name in _PASTED.items() if mark in text), "")
         hint = f"; the file has {pasted}, as text copied from a web page often does" * bool(pasted)
         raise OperatorFault(f"is not {form}: {error}{hint}") from error
     except RecursionError:
-        raise OperatorFault("is nested too deeply") from None
+        raise OperatorFault(_TOO_DEEP) from None
+    if is_deeper_than(table.values(), NESTING_MAX):
+        raise OperatorFault(_TOO_DEEP)
+    return table
+
+
+def is_deeper_than(values: Iterable[object], levels: int) -> bool:
+    """Whether a table or list with these values has more levels, counting itself."""
+    if not levels:
+        return True
+    return any(
+        is_deeper_than(value.values() if isinstance(value, dict) else value, levels - 1)
+        for value in values
+        if isinstance(value, dict | list)
+    )
 
 
 def convert[T](table: Any, kind: type[T]) -> T:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ssl
 from contextlib import aclosing
 from typing import TYPE_CHECKING, BinaryIO
 
@@ -11,6 +10,7 @@ import click
 from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, noun, with_app
 from exchange.errors import OperatorFault
+from exchange.files.trust import client_context
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient
@@ -78,7 +78,7 @@ def listen(
         running = (one.endpoints for one in await client.services() if one.state == "running")
         if not (lines := [Line.of(one) for one in running if "itch" in one]):
             raise OperatorFault("no line is running; start `exchange service run itch`")
-        tls = ssl.create_default_context(cafile=tls_ca) if tls_ca else None
+        tls = client_context(cafile=tls_ca) if tls_ca else None
         is_on_network = not any(one.retransmit.startswith("127.") for one in lines)
         local = lines[0].interface() if is_on_network and is_default else interface
         receiver, left = Receiver(lines, start=start or 0, interface=local, tls=tls), limit

@@ -12,6 +12,7 @@ from functools import lru_cache
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.cancellation import cancel_until_done
+from exchange.files.trust import client_context
 from exchange.protocols.gateway_link import frames
 from exchange.protocols.gateway_link.keepalive import keep_alive
 
@@ -152,7 +153,7 @@ class GatewayLinkDialer:
 
 @lru_cache(maxsize=8)
 def _context(roots: bytes | None) -> ssl.SSLContext:
-    context = ssl.create_default_context(cadata=roots and roots.decode())
+    context = client_context(cadata=roots and roots.decode())
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     return context
 

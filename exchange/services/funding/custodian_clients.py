@@ -13,6 +13,7 @@ import msgspec
 
 from exchange.errors import ClientFault, NotServing
 from exchange.files.text import read_bytes
+from exchange.files.trust import system_context
 from exchange.rpc.translate.money import cash_amount, cash_bound, cash_text
 from exchange.services.funding.config import SANDBOX, Config
 from exchange.services.funding.payment import Payment, digest
@@ -251,7 +252,8 @@ def open_custodians(ctx: Context[Config]) -> dict[str, Custodian]:
     for settings in ctx.config.custodians:
         secret = read_bytes(ctx.path(settings.secret_file))
         signer = Signer(secret.decode(errors="replace"))
-        http = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(TIMEOUT_S))
+        connector = aiohttp.TCPConnector(ssl=system_context())
+        http = aiohttp.ClientSession(connector=connector, timeout=aiohttp.ClientTimeout(TIMEOUT_S))
         ctx.cleanup.push_async_callback(http.close)
         custodians[settings.name] = HttpCustodian(settings.name, settings.url, signer, http)
     return custodians

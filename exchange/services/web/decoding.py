@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import functools
 import re
-from collections.abc import Iterable
 from decimal import Decimal
 from enum import IntEnum
 from typing import Annotated, Any
@@ -15,6 +14,7 @@ import msgspec
 from aiohttp import web
 
 from exchange.errors import invalid
+from exchange.files.documents import is_deeper_than
 from exchange.model.notation import spelling
 from exchange.services.web.problems import Problem
 
@@ -98,17 +98,10 @@ def json_object(data: bytes | str) -> dict[str, Any]:
         raise Problem(400, "MALFORMED_MESSAGE", f"expected a JSON object: {error}") from None
     if not isinstance(document, dict):
         raise Problem(400, "MALFORMED_MESSAGE", f"expected a JSON object, not {document!r:.40}")
-    if not _NESTED.isdisjoint(map(type, document.values())):
-        _check_nesting(document.values(), NESTING_MAX)
-    return document
-
-
-def _check_nesting(values: Iterable[object], levels: int) -> None:
-    if not levels:
+    is_flat = _NESTED.isdisjoint(map(type, document.values()))
+    if not is_flat and is_deeper_than(document.values(), NESTING_MAX):
         raise _too_deep()
-    for value in values:
-        if isinstance(value, (dict, list)):
-            _check_nesting(value.values() if isinstance(value, dict) else value, levels - 1)
+    return document
 
 
 def _too_deep() -> Problem:

@@ -64,3 +64,10 @@ def test_spellings_of_one_duration():
 def test_malformed_documents(text, error):
     with pytest.raises(OperatorFault, match=error):
         parse(text)
+
+
+@pytest.mark.parametrize("levels", [101, 3000, 1_000_000])
+def test_json_may_have_100_levels(levels):
+    assert parse('{"a":' * 100 + "1" + "}" * 100)
+    with pytest.raises(OperatorFault, match="nested too deeply; the limit is 100 levels"):
+        parse('{"a":' * levels + "1" + "}" * levels)

@@ -19,6 +19,7 @@ import sqlalchemy as sa
 
 from exchange.api.v1.customer_service_pb2 import LocalMail
 from exchange.errors import OperatorFault
+from exchange.files.trust import system_context
 from exchange.services.identity.config import Config
 from exchange.services.identity.notices.outbox import MAIL, SMS, WEBHOOK, Notice, Outbox
 from exchange.services.identity.notices.phone_servicer import CODE_NOTICE
@@ -171,7 +172,7 @@ class NoticeSender:
             return ""  # the user has withdrawn that URL
         headers = Signer(contact.webhook_secret, is_users=True).headers(row.id, row.body)
         async with aiohttp.ClientSession(
-            connector=aiohttp.TCPConnector(socket_factory=self._socket),
+            connector=aiohttp.TCPConnector(socket_factory=self._socket, ssl=system_context()),
             timeout=aiohttp.ClientTimeout(TIMEOUT_S),
         ) as http:
             return await post(http, row.target, row.body, headers)

@@ -9,6 +9,7 @@ from functools import lru_cache
 from msgspec.structs import asdict, replace
 
 from exchange.client import TlsFiles
+from exchange.files.trust import client_context
 from exchange.rpc.access.tls.certificate_expiry import shake_hands
 from exchange.rpc.access.tls.tls_context import RenewingContext
 from exchange.services.runtime.settings import Settings
@@ -59,8 +60,7 @@ class Certificates:
 
 @lru_cache(maxsize=16)
 def _why_refused(serving: ssl.SSLContext, roots: bytes | None, host: str) -> str:
-    asking = ssl.create_default_context(cadata=roots and roots.decode("ascii", "ignore"))
-    asking.verify_flags &= ~ssl.VERIFY_X509_STRICT  # as gRPC
+    asking = client_context(cadata=roots and roots.decode("ascii", "ignore"))
     try:
         shake_hands(serving, asking, host)
     except ssl.SSLCertVerificationError as error:

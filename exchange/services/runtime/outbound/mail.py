@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import smtplib
-import ssl
 from collections.abc import Callable
 from email.message import EmailMessage
 from email.utils import formatdate
@@ -14,6 +13,7 @@ from typing import Annotated, Literal, NamedTuple
 import msgspec
 
 from exchange.files.text import read_secret
+from exchange.files.trust import client_context
 from exchange.redaction import conceal
 
 TIMEOUT_S = 20
@@ -62,7 +62,7 @@ def send_mail(smtp: Smtp, path: Callable[[str], Path], mail: Mail) -> None:
     message["Message-ID"] = f"<{mail.id}.{smtp.sender}>"
     message.set_content(mail.text)
     ca_file = path(smtp.ca_file) if smtp.ca_file else None
-    tls = None if smtp.security == "none" else ssl.create_default_context(cafile=ca_file)
+    tls = None if smtp.security == "none" else client_context(cafile=ca_file)
     password = smtp.password_file and read_secret(path(smtp.password_file))
     name = smtp.sender.partition("@")[2]
     server = (

@@ -6,7 +6,6 @@ import asyncio
 import importlib
 import re
 import shlex
-import ssl
 import sys
 import time
 from collections.abc import Callable
@@ -18,6 +17,7 @@ from exchange.client import AsyncClient, Tls
 from exchange.client.transport.endpoints import first_outside, parse_endpoints
 from exchange.config.address import join_address, parse_address
 from exchange.errors import OperatorFault
+from exchange.files.trust import client_context
 from exchange.protocols.fix.codec import FIX44
 from exchange.protocols.fix.connection import FixConnection
 from exchange.protocols.fix.initiator import connect
@@ -50,7 +50,7 @@ class OutsideVenue:
 
     def __init__(self, config: OutsideVenueSettings, token: str, roots: str) -> None:
         self.config, self.token, self._roots = config, token, roots
-        self.tls = ssl.create_default_context(cadata=roots) if roots else None
+        self.tls = client_context(cadata=roots) if roots else None
         self.ccxt: Any = None
 
     @classmethod

@@ -23,6 +23,7 @@ from exchange.client.transport.backoff import Backoff
 from exchange.config.address import is_loopback
 from exchange.errors import ClientFault, OperatorFault, Overloaded
 from exchange.files.postgres import is_postgres
+from exchange.files.trust import system_context
 from exchange.redaction import conceal
 from exchange.services.runtime.context import Context
 from exchange.services.runtime.state.shared_outbox import (
@@ -198,7 +199,9 @@ class Webhooks:
         outbox = self._outbox
         oldest = outbox.select().filter_by(url=url).order_by(outbox.c.number).limit(1)
         wake, backoff = self._wake[url], Backoff(BACKOFF_S_FIRST, BACKOFF_S_MAX)
-        async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(TIMEOUT_S)) as http:
+        connector = aiohttp.TCPConnector(ssl=system_context())
+        timeout = aiohttp.ClientTimeout(TIMEOUT_S)
+        async with aiohttp.ClientSession(connector=connector, timeout=timeout) as http:
             while True:
                 wake.clear()
                 row = await self._store.read(lambda db: db.execute(oldest).first())
