@@ -129,6 +129,12 @@ def die_with_parent(parent: int) -> None:
         os.kill(os.getpid(), signal.SIGKILL)
 
 
+def signal_thread(native_id: int, number: int) -> None:
+    """Signal a thread of this process, on Linux. Unlike with pthread_kill, it may have ended."""
+    if tgkill := getattr(ctypes.CDLL(None), "tgkill", None):
+        tgkill(os.getpid(), native_id, number)
+
+
 def name_process(name: str) -> None:
     """Set the name that `top` shows, of which Linux keeps 15 bytes."""
     with suppress(OSError):

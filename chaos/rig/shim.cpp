@@ -10,8 +10,8 @@
 //
 // The clock is bent for the program itself, libpython and gRPC, which between them do everything that
 // a node does by the wall clock. With a clock that really jumps the kernel's jumps along; here it does
-// not, so absolute wall times that gRPC waits for are turned back on their way to the kernel. TLS
-// libraries see the true time: certificates of a test are too young for an hour.
+// not, so absolute wall times that gRPC and Python wait for are turned back on their way to the kernel.
+// TLS libraries see the true time: certificates of a test are too young for an hour.
 //
 //   offset  type  what
 //   0       i64   sync_delay_ns: each flush takes so much longer
@@ -31,6 +31,7 @@
 #include <link.h>
 #include <linux/futex.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -44,6 +45,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 
 namespace {
@@ -59,6 +61,7 @@ struct Control {
 constexpr size_t PAGE_BYTES = 4096;
 constexpr int64_t NS = 1'000'000'000;
 constexpr long HANG_POLL_NS = 1'000'000;
+constexpr int64_t WAIT_SLICE_NS = 20'000'000;
 constexpr size_t RANGES_MAX = 16;
 
 struct Range {
@@ -318,6 +321,21 @@ int pthread_cond_timedwait(pthread_cond_t* __restrict condition, pthread_mutex_t
   const bool is_wall = is_grpc(CALLER);  // Python's conditions count monotonic time
   const timespec turned = shifted(*until, is_wall ? -offset_for(CALLER) : 0);
   return next(condition, mutex, &turned);
+}
+
+// Some builds of Python wait for locks until a wall time. The kernel's wait follows a jump of the clock, so this one
+// looks at the offset again after each slice.
+int sem_timedwait(sem_t* __restrict semaphore, const timespec* __restrict until) {
+  using Call = int (*)(sem_t*, const timespec*);
+  static const auto next = reinterpret_cast<Call>(dlsym(RTLD_NEXT, "sem_timedwait"));
+  while (true) {
+    timespec now{};
+    true_clock(CLOCK_REALTIME, &now);
+    const int64_t left_ns = (until->tv_sec - now.tv_sec) * NS + until->tv_nsec - now.tv_nsec - offset_for(CALLER);
+    const timespec slice_end = shifted(now, std::min(left_ns, WAIT_SLICE_NS));
+    const int result = next(semaphore, &slice_end);
+    if (result == 0 || errno != ETIMEDOUT || left_ns <= WAIT_SLICE_NS) return result;
+  }
 }
 
 }  // extern "C"

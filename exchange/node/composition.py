@@ -43,6 +43,7 @@ from exchange.node.market.host import MarketHost, NodeEnvironment
 from exchange.node.market.path_choice import why_python_only
 from exchange.node.process.affinity import pin
 from exchange.node.process.fail_stop import EXIT_FAULT, fail_stop
+from exchange.node.process.timed_waits import guard_timed_waits
 from exchange.node.repair.accept_loss import settle_doubt_alone
 from exchange.node.repair.at_start import repair_directory
 from exchange.node.repair.history import record_repair
@@ -285,6 +286,7 @@ async def _serve(
 
     for number in (signal.SIGINT, signal.SIGTERM):
         loop.add_signal_handler(number, told_to_stop, number)
+    guard_timed_waits()
     node = await _start_repaired(config, stop, restart)
     if node is None:
         return False
