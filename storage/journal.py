@@ -33,7 +33,7 @@ import struct
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeVar, TypeVarTuple
 
 from storage.env import LmdbEnv
 from storage.errors import StorageError
@@ -45,6 +45,9 @@ from storage.tail_doubt import TailDoubt, add_doubt
 from storage.wal import LAP_BYTES, WAL_FILE, WriteAheadLog, read_live, read_wal, read_wal_with_end
 from storage.wal_format import Lap
 from storage.wal_growth import WalGrowth
+
+T = TypeVar("T")
+Ts = TypeVarTuple("Ts")  # a released name
 
 LAP_ENTRIES: Final = 1024
 """Maximum entries of a WAL lap for each stripe; they stay in memory until checkpointed to LMDB."""
@@ -350,7 +353,7 @@ class LmdbJournal(LogTable):
             return super()._slice(start, min(end, first))
         return list(enumerate(records[start - first : end - first], start))
 
-    def on_disk[T, *Ts](self, write: Callable[[*Ts], T], *arguments: *Ts) -> T:
+    def on_disk(self, write: Callable[[*Ts], T], *arguments: *Ts) -> T:
         """Call a function that writes the WAL; its OSError becomes a DiskFaultError."""
         try:
             return write(*arguments)

@@ -382,7 +382,7 @@ MOVED = {
     "exchange.client.shard_session": "exchange.client.shards.session",
     "exchange.client.shard_streams": "exchange.client.shards.streams",
     "exchange.client.shard_transfer_calls": "exchange.client.calls.shard_transfer",
-    "exchange.client.shards.routing:Change EARLIER_S ELSEWHERE SYMBOL_MOVED": ".orders",
+    "exchange.client.shards.routing:EARLIER_S ELSEWHERE SYMBOL_MOVED": ".orders",
     "exchange.client.shards.routing:MOVE_POLL_S REDIRECT_S_FIRST REDIRECT_S_MAX": ".delivery",
     "exchange.client.shards.routing:NO_PREVIEW PREVIEW_S": "exchange.client.shards.fan_out",
     "exchange.client.shards.routing:has_moved": "exchange.client.shards.moved_symbols",

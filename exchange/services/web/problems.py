@@ -16,6 +16,8 @@ from exchange.errors import ClientFault, ExchangeError
 from exchange.rpc.translate.status import answer
 
 DETAIL_CHARS_MAX = 1000
+TITLES = {413: "Request Entity Too Large", 414: "Request-URI Too Long", 422: "Unprocessable Entity"}
+"""As released; Python has other phrases for these."""
 RETRIED = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.SERVICE_UNAVAILABLE)
 STATUSES = {
     "INVALID_ARGUMENT": 400,
@@ -57,7 +59,7 @@ class Problem(Exception):
 
     def document(self) -> bytes:
         """The application/problem+json body."""
-        title = HTTPStatus(self.status).phrase
+        title = TITLES.get(self.status) or HTTPStatus(self.status).phrase
         return msgspec.json.encode({"type": "about:blank", "title": title, **self.fields()})
 
     def response(self) -> web.Response:
