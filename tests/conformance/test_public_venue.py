@@ -119,7 +119,8 @@ async def place_order(page, side):
 
 async def withdraw(page, secret, asset, amount):
     await go(page, "Wallet")
-    await expect(rows(page, "Assets").filter(has_text=asset)).to_contain_text(amount)
+    button = page.get_by_role("button", name=f"Withdraw {asset}")
+    await expect(rows(page, "Assets").filter(has=button)).to_contain_text(amount)
     await click(page, f"Withdraw {asset}")
     to = {"Address or bank account": SOLANA_WALLET if asset == "SOL" else "own bank"}
     code = {"Authenticator code": code_of(secret, 30)}

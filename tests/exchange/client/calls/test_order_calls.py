@@ -24,7 +24,7 @@ from exchange.model.reject import RejectReason
 from exchange.tcp_relay import TcpRelay
 from tests.clock import Clock
 from tests.exchange.client.conftest import Venue
-from tests.waiting import TIMEOUT_S, eventually
+from tests.waiting import TIMEOUT_S, eventually, until
 
 
 async def has_orders(client: AsyncClient) -> bool:
@@ -192,6 +192,7 @@ async def test_a_client_too_busy_to_connect_in_time_reports_overload(
     async with AsyncClient(venue.endpoint, member="alice", timeout=5) as client:
         sending = asyncio.create_task(client.submit_order("ABC", "buy", 1, "1"))
         await asyncio.sleep(0)
+        until(lambda: client._route.is_ready)  # noqa: SLF001 - gRPC connects while the loop is held
         loop_clock.advance(6)
         with pytest.raises(OverloadedError) as busy:
             await sending
