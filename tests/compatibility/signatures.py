@@ -56,9 +56,11 @@ def _describe_function(function, *, has_self=False):
     returns_awaitable = returns.removeprefix("asyncio.").startswith(
         ("Awaitable[", "Coroutine[", "Future[", "Task[")
     )
+    # The Python that made the recordings did not look into a `partialmethod`.
+    is_async = inspect.iscoroutinefunction(function) and not hasattr(function, "__partialmethod__")
     return {
         "parameters": _parameters(function, has_self=has_self),
-        "is_awaited": inspect.iscoroutinefunction(function) or returns_awaitable,
+        "is_awaited": is_async or returns_awaitable,
         "needs_instance": has_self,
     }
 

@@ -108,7 +108,7 @@ class Session(FixPeer):
             Instrument(1, "ABC", AssetClass.EQUITY, *terms),
             Instrument(2, "CALL", AssetClass.OPTION, *terms, **call),
         ):
-            directory._put_instrument(listing)  # noqa: SLF001 - no engine is needed
+            directory._put_instrument(listing, 1)  # noqa: SLF001 - no engine is needed
         self.config = Config(strict_fields=True, check_transact_time=True)
         self.ctx = SimpleNamespace(config=self.config, directory=directory, shards=[], sync=synced)
         self.listings, self.policy = ListingResolver(self.ctx), FieldPolicy((), is_strict=True)
