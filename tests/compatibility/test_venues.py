@@ -116,6 +116,7 @@ def test_the_release_reads_what_this_build_wrote_before_the_rules_are_upgraded(t
     queries = ("audit key", "clearing trades", "user list", "kyc list", "algo list --member alice")
     queries += ("candles ABC --from 2020-01-01", 'history query "FROM trades ORDER BY ALL"')
     with reopen(RELEASE / "killed.tar.xz", tmp_path, settings="") as v:
+        running_versions(v)
         for questions in (script.resumed_sessions, script.trading):
             for _, question in questions(v):
                 question()
