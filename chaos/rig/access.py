@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from exchange.client import AsyncClient, Tls
-from exchange.files.trust import client_context
+from exchange.tls_trust import client_context
 
 OPERATOR = "chaos"
 TOKEN_BYTES = 24

@@ -25,9 +25,9 @@ from exchange.client.messages import Instrument
 from exchange.config.address import parse_address
 from exchange.errors import OperatorFault
 from exchange.files.text import decode
-from exchange.files.trust import client_context
 from exchange.model.notation.decimals import decimal_text
 from exchange.model.notation.price_scale import PriceScale
+from exchange.tls_trust import client_context
 
 
 class BenchTarget(NamedTuple):

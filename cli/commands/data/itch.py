@@ -10,7 +10,7 @@ import click
 from cli.framework.params import Whole
 from cli.framework.verb import App, Verb, noun, with_app
 from exchange.errors import OperatorFault
-from exchange.files.trust import client_context
+from exchange.tls_trust import client_context
 
 if TYPE_CHECKING:
     from exchange.client import AsyncClient

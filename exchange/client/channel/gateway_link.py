@@ -12,9 +12,9 @@ from functools import lru_cache
 
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.cancellation import cancel_until_done
-from exchange.files.trust import client_context
 from exchange.protocols.gateway_link import frames
 from exchange.protocols.gateway_link.keepalive import keep_alive
+from exchange.tls_trust import client_context
 
 log = logging.getLogger("lockstep.client")
 

@@ -13,12 +13,12 @@ import msgspec
 
 from exchange.errors import ClientFault, NotServing
 from exchange.files.text import read_bytes
-from exchange.files.trust import system_context
 from exchange.rpc.translate.money import cash_amount, cash_bound, cash_text
 from exchange.services.funding.config import SANDBOX, Config
 from exchange.services.funding.payment import Payment, digest
 from exchange.services.runtime import Context
 from exchange.services.runtime.outbound.webhooks import TIMEOUT_S, Signer, check_url
+from exchange.tls_trust import system_context
 
 ANSWER_BYTES_MAX = 16_384
 UNKNOWN_INSTRUCTION = frozenset({400, 404, 405, 422, 501})

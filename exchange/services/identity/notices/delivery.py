@@ -19,7 +19,6 @@ import sqlalchemy as sa
 
 from exchange.api.v1.customer_service_pb2 import LocalMail
 from exchange.errors import OperatorFault
-from exchange.files.trust import system_context
 from exchange.services.identity.config import Config
 from exchange.services.identity.notices.outbox import MAIL, SMS, WEBHOOK, Notice, Outbox
 from exchange.services.identity.notices.phone_servicer import CODE_NOTICE
@@ -30,6 +29,7 @@ from exchange.services.runtime import Context
 from exchange.services.runtime.outbound.mail import Mail, send_mail
 from exchange.services.runtime.outbound.webhooks import TIMEOUT_S, Signer, post
 from exchange.services.runtime.state.store import Store
+from exchange.tls_trust import system_context
 
 AT_ONCE = {MAIL: 4, WEBHOOK: 64, SMS: 4}
 POLL_S = 2.0

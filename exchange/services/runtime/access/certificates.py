@@ -9,10 +9,10 @@ from functools import lru_cache
 from msgspec.structs import asdict, replace
 
 from exchange.client import TlsFiles
-from exchange.files.trust import client_context
 from exchange.rpc.access.tls.certificate_expiry import shake_hands
 from exchange.rpc.access.tls.tls_context import RenewingContext
 from exchange.services.runtime.settings import Settings
+from exchange.tls_trust import client_context
 
 LOOK_S = 0.5
 

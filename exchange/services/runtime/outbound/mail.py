@@ -13,8 +13,8 @@ from typing import Annotated, Literal, NamedTuple
 import msgspec
 
 from exchange.files.text import read_secret
-from exchange.files.trust import client_context
 from exchange.redaction import conceal
+from exchange.tls_trust import client_context
 
 TIMEOUT_S = 20
 _AUTHENTICATED, _CHALLENGE = 235, 334

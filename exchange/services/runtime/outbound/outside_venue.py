@@ -17,13 +17,13 @@ from exchange.client import AsyncClient, Tls
 from exchange.client.transport.endpoints import first_outside, parse_endpoints
 from exchange.config.address import join_address, parse_address
 from exchange.errors import OperatorFault
-from exchange.files.trust import client_context
 from exchange.protocols.fix.codec import FIX44
 from exchange.protocols.fix.connection import FixConnection
 from exchange.protocols.fix.initiator import connect
 from exchange.protocols.fix.journal import MemoryJournal
 from exchange.protocols.fix.session import FixSession, SessionId
 from exchange.redaction import conceal
+from exchange.tls_trust import client_context
 
 ANSWER_S = 5.0
 PUBLIC = "public"

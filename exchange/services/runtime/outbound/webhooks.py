@@ -23,7 +23,6 @@ from exchange.client.transport.backoff import Backoff
 from exchange.config.address import is_loopback
 from exchange.errors import ClientFault, OperatorFault, Overloaded
 from exchange.files.postgres import is_postgres
-from exchange.files.trust import system_context
 from exchange.redaction import conceal
 from exchange.services.runtime.context import Context
 from exchange.services.runtime.state.shared_outbox import (
@@ -33,6 +32,7 @@ from exchange.services.runtime.state.shared_outbox import (
     set_queue_aside,
 )
 from exchange.services.runtime.state.store import Store, sqlite_url
+from exchange.tls_trust import system_context
 
 SECRET_BYTES_MIN = 16
 BODY_BYTES_MAX = 1 << 20

@@ -10,8 +10,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from exchange.files.trust import client_context
 from exchange.rpc.access.tls.certificate_expiry import shake_hands
+from exchange.tls_trust import client_context
 
 PEM = serialization.Encoding.PEM
 
