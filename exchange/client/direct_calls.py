@@ -57,7 +57,8 @@ class DirectCalls(AsyncClient):
         vars(self).update(vars(client))
         client = self._plain = twin(client, AsyncClient)
         self._on_loop: Callable[..., Awaitable[tuple[Any, int]]] = client._command
-        self._run, self._loop = thread.run, thread.loop
+        self._run = thread.run
+        self._loop = thread.loop
         self._in_use = threading.Lock()  # concurrent calls go through the loop
         self._changing = threading.Lock()
         self._line: NodeConnection | None = None
