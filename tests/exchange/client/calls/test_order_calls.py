@@ -24,7 +24,7 @@ from exchange.model.reject import RejectReason
 from exchange.tcp_relay import TcpRelay
 from tests.clock import Clock
 from tests.exchange.client.conftest import Venue
-from tests.waiting import TIMEOUT_S, eventually, until
+from tests.waiting import TIMEOUT_S, eventually
 
 
 async def has_orders(client: AsyncClient) -> bool:
@@ -190,12 +190,18 @@ async def test_a_client_too_busy_to_connect_in_time_reports_overload(
     venue: Venue, loop_clock: Clock
 ) -> None:
     async with AsyncClient(venue.endpoint, member="alice", timeout=5) as client:
-        sending = asyncio.create_task(client.submit_order("ABC", "buy", 1, "1"))
-        await asyncio.sleep(0)
-        until(lambda: client._route.is_ready)  # noqa: SLF001 - gRPC connects while the loop is held
-        loop_clock.advance(6)
+        route = client._route  # noqa: SLF001 - a connection may be ready before the first call
+        connect = route.ready
+
+        async def miss_the_connection(deadline):
+            async with asyncio.timeout_at(deadline):
+                await connect(deadline)
+                loop_clock.advance(6)
+                await asyncio.Event().wait()
+
+        route.ready = miss_the_connection
         with pytest.raises(OverloadedError) as busy:
-            await sending
+            await client.submit_order("ABC", "buy", 1, "1")
     assert (busy.value.reason, busy.value.fault.retry_after_s) == ("TOO_MANY_AT_ONCE", 0.1)
 
 
