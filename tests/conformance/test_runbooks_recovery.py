@@ -31,6 +31,16 @@ def back_up(site, *hosts):
     return "/var/tmp/backups/*"  # noqa: S108 - a test machine's own
 
 
+def reopen(site, steps):
+    """Run steps that end by resuming the market, and wait until orders match again.
+
+    The reopening auction acknowledges orders but leaves the book crossed. A takeover during it
+    extends it by a minute (RULEBOOK R9.2).
+    """
+    site.shell(steps)
+    site.exctl("phase wait ABC continuous --for 180s")
+
+
 def lose_the_site(site):
     """The link to the DR site fails first. Returns the old primary, and orders on either side."""
     primary, replicated = site.primary(), list(site.acknowledged)
@@ -54,7 +64,7 @@ def fail_back(site, generation):
         site.shell(re.sub(r"\bN\b", str(generation), change.replace("NAME", name)), host)
     for name, host in site.places.items():
         site.shell(quoted(PAGE, "systemctl start lockstep-node@").replace("NAME", name), host)
-    site.shell(hand_over)
+    reopen(site, hand_over)
 
 
 @pytest.mark.promise(
@@ -71,7 +81,7 @@ def test_a_lost_site_costs_only_the_listed_orders_and_fails_back(site):
     on_desk, on_host = blocks(PAGE, "### The services")
     site.shell(on_desk)
     site.shell(on_host.replace("restore BACKUP", f"restore {backup}"), "d")
-    site.shell("\n".join(settle_and_resume))
+    reopen(site, "\n".join(settle_and_resume))
     site.trades()
     # It is incomplete until the lost host's leases have run out.
     poll(lambda: not site.shell("systemctl start lockstep-backup", "d", check=False).returncode)
@@ -118,7 +128,7 @@ def test_a_backup_is_restored_on_several_hosts(site):
     for host in "abcd":
         site.boot(host)
     site.wait_healthy()
-    site.shell("\n".join(blocks("backup.md", "## Restoring")[0].splitlines()[-2:]))
+    reopen(site, "\n".join(blocks("backup.md", "## Restoring")[0].splitlines()[-2:]))
     site.trades()
     site.kill_primary()
 
