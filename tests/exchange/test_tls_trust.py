@@ -38,7 +38,8 @@ def test_a_plain_certificate_is_trusted_for_its_name_and_authority_only(tmp_path
     private = key.private_bytes(
         PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
-    (tmp_path / "n1.pem").write_bytes(certificate("n1", key, authority_key, names) + private)
+    own = certificate("n1", key, authority_key, names)
+    (tmp_path / "n1.pem").write_bytes(own + private)
     serving = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     serving.load_cert_chain(tmp_path / "n1.pem")
 
@@ -49,6 +50,7 @@ def test_a_plain_certificate_is_trusted_for_its_name_and_authority_only(tmp_path
         (ssl.create_default_context(cadata=authority), "n1"),
         (client_context(cadata=authority), "n2"),
         (client_context(), "n1"),
+        (client_context(cadata=own.decode()), "n1"),  # a chain must end at a root
     ):
         with pytest.raises(ssl.SSLCertVerificationError):
             shake_hands(serving, asking, name)
