@@ -34,6 +34,7 @@ _CODES = {
     "AuthenticationError": exit_codes.NOT_ALLOWED,
     "PermissionDeniedError": exit_codes.NOT_ALLOWED,
     "UnavailableError": exit_codes.UNREACHABLE,
+    "ClientBusyError": exit_codes.UNREACHABLE,
     "OutcomeUnknownError": exit_codes.UNREACHABLE,
     "ShardsUnconfirmedError": exit_codes.UNREACHABLE,
 }

@@ -33,6 +33,7 @@ from exchange.client.decimals import (
 from exchange.client.displayed import Displayed
 from exchange.client.errors import (
     AuthenticationError,
+    ClientBusyError,
     ClientError,
     Fault,
     HistoryDivergedError,
@@ -74,6 +75,7 @@ __all__ = [
     "BlockingStream",
     "BookGapError",
     "Client",
+    "ClientBusyError",
     "ClientError",
     "Command",
     "Displayed",

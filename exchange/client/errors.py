@@ -10,6 +10,7 @@ A rejected order does not raise: see `OrderOutcome.is_rejected`.
       PermissionDeniedError    the caller is authenticated but not authorized
       OverloadedError          a bound of the exchange was reached; nothing was done
       UnavailableError         no endpoint answered in time; nothing was sent, or it only reads
+        ClientBusyError        also an OverloadedError: this process was too busy to connect in time
       OutcomeUnknownError      a command may have taken effect: retry it with the same id
       ShardsUnconfirmedError   a command for all shards is not confirmed by some; the others have it
       SeqNotAvailableError     the history does not reach back to the sequence number asked for
@@ -111,6 +112,13 @@ class OverloadedError(ClientError):
 
 class UnavailableError(ClientError):
     """No endpoint answered within the timeout, and nothing was changed by this call."""
+
+
+class ClientBusyError(OverloadedError, UnavailableError):
+    """The client's own event loop was too busy to connect within the timeout; nothing was done.
+
+    It is overload, with a time to retry, and handlers of a missed connection catch it too.
+    """
 
 
 class OutcomeUnknownError(ClientError):

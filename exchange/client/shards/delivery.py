@@ -104,7 +104,7 @@ class ShardDelivery(ShardCalls):
                 view, rpc.method(view), rpc.request, rpc.key, attempt_s=rpc.attempt_s
             )
         except UnavailableError as error:
-            raise UnavailableError(
+            raise type(error)(
                 replace(error.fault, message=f"shard {name}: {error.message}")
             ) from None
 

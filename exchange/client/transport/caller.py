@@ -438,7 +438,7 @@ class Caller:
             is_overloaded = asyncio.get_running_loop().time() > attempts.send_by + LATE_TIMER_S
             why = why_unreached(await self._route.problem(), has_tls=self._has_tls)
             if is_overloaded and self._route.is_ready:
-                raise attempts.give_up(NO_TURN) from None
+                raise attempts.give_up(NO_TURN, was_busy=True) from None
             raise attempts.give_up(self._not_reached(why)) from None
         except NeverConnects as reason:
             raise attempts.give_up(self._not_reached(str(reason))) from None

@@ -23,6 +23,7 @@ from __future__ import annotations
 import random
 
 from exchange.client.errors import (
+    ClientBusyError,
     ClientError,
     Fault,
     OutcomeUnknownError,
@@ -121,10 +122,12 @@ class RetryState:
             raise self.give_up(fault)
         return wait
 
-    def give_up(self, fault: Fault) -> ClientError:
-        """Return the error to raise when retrying stops."""
+    def give_up(self, fault: Fault, *, was_busy: bool = False) -> ClientError:
+        """Return the error to raise when retrying stops; `was_busy` if too busy to connect."""
         if self.key and self.may_have_taken_effect:
             return OutcomeUnknownError(fault, self.key, self.sent)
+        if was_busy:
+            return ClientBusyError(fault)
         if fault.code in TRANSPORT_CODES | AMBIGUOUS_CODES:
             return UnavailableError(fault)
         return error_of(fault)

@@ -165,10 +165,10 @@ def _relay_errors(method: MethodDescriptor, handler: Handler) -> Handler:
     async def relay(request: Any, call: Call) -> Any:
         try:
             return await handler(request, call)
-        except (UnavailableError, OutcomeUnknownError) as error:
-            raise NotServing(error.reason, error.message) from error
         except OverloadedError as error:
             raise Overloaded(error.reason, error.message) from error
+        except (UnavailableError, OutcomeUnknownError) as error:
+            raise NotServing(error.reason, error.message) from error
         except ClientError as error:
             if not error.fault.is_of_exchange:
                 raise

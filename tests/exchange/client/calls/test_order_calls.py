@@ -203,6 +203,7 @@ async def test_a_client_too_busy_to_connect_in_time_reports_overload(
         with pytest.raises(OverloadedError) as busy:
             await client.submit_order("ABC", "buy", 1, "1")
     assert (busy.value.reason, busy.value.fault.retry_after_s) == ("TOO_MANY_AT_ONCE", 0.1)
+    assert isinstance(busy.value, UnavailableError)  # which programs written for 0.5.0 catch
 
 
 async def test_a_client_outlives_a_restart(venue: Venue, alice: AsyncClient) -> None:
