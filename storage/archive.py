@@ -31,6 +31,7 @@ from storage.format import encode_log_record, next_chain_digest
 from storage.journal import LmdbJournal
 from storage.log_table import LogTable
 from storage.memory import MemoryJournal
+from storage.presence import glob
 from storage.segment import (
     ARCHIVE,
     SegmentHeader,
@@ -57,7 +58,7 @@ class ArchiveError(StorageError):
 
 def archived(directory: Path) -> list[tuple[int, int, Path]]:
     """Return (first index, last index, path) of all segments of an archive, in order."""
-    names = [(SEGMENT_NAME.fullmatch(path.name), path) for path in directory.glob(f"*{ARCHIVE}")]
+    names = [(SEGMENT_NAME.fullmatch(path.name), path) for path in glob(directory, f"*{ARCHIVE}")]
     return sorted((int(name[1]), int(name[2]), path) for name, path in names if name)
 
 
@@ -83,7 +84,7 @@ def archive_segment(journal: LmdbJournal | MemoryJournal, directory: Path, befor
         if start <= first <= last <= journal.last_index and _is_of(journal, path):
             flush_segment(path)  # its writer may have died before flushing the directory
             return min(last + 1, before)
-    for left in directory.glob(f"*{PARTIAL}"):
+    for left in glob(directory, f"*{PARTIAL}"):
         left.unlink()
     try:
         return export_segment(journal, directory, first, before)
@@ -134,7 +135,11 @@ class ArchiveChild:
     def upload(self, before: int, url: str, endpoint: str, region: str) -> None:
         """Move local segments that end below `before` to S3. Raises ArchiveError."""
         directory = archive_path(self._path)
-        if any(last < before for _, last, _ in archived(directory)):
+        try:
+            segments = archived(directory)
+        except OSError as error:
+            raise ArchiveError(str(error)) from error
+        if any(last < before for _, last, _ in segments):
             self.run("storage.remote_archive", str(directory), str(before), url, endpoint, region)
 
     def run(self, module: str, *arguments: str, stdin: bytes = b"") -> bytes:

@@ -18,6 +18,7 @@ from storage.encryption.files import decrypted, encrypted
 from storage.errors import CorruptionError, DiskFaultError
 from storage.format import decode_log_record, encode_log_record
 from storage.log_table import LogTable
+from storage.presence import glob
 from storage.segment import flush_segment
 
 GAP: Final = ".gap"
@@ -27,7 +28,7 @@ _LENGTH_BYTES: Final = 4
 
 def gaps(directory: Path) -> list[tuple[int, int, Path]]:
     """Return (first damaged index, sound index after the last, path) of each gap, in order."""
-    names = [(_NAME.fullmatch(path.name), path) for path in directory.glob(f"*{GAP}")]
+    names = [(_NAME.fullmatch(path.name), path) for path in glob(directory, f"*{GAP}")]
     return sorted((int(name[1]), int(name[2]), path) for name, path in names if name)
 
 

@@ -24,6 +24,7 @@ from typing import Final
 
 from storage.archive import lower_priority
 from storage.platform import drop_cached_pages
+from storage.presence import glob
 from storage.verify_content import STAGES, Findings, run_stage
 
 SLICE_S: Final = 0.004
@@ -81,7 +82,7 @@ def _print_fault(report: dict[str, object]) -> None:
 
 def _main(directory: Path, percent: float) -> None:
     lower_priority()
-    for path in directory.glob("*/data.mdb"):  # a cached page hides damage on the disk
+    for path in glob(directory, "*/data.mdb"):  # a cached page hides damage on the disk
         with path.open("rb") as file:
             drop_cached_pages(file.fileno())
     throttle = _Throttle(percent)

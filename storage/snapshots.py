@@ -34,6 +34,7 @@ from storage.format import (
 )
 from storage.log_records import RecordSource
 from storage.page_layout import KeyRange
+from storage.presence import glob
 from storage.snapshot_layout import (
     CHUNK_BYTES,
     RefusedSnapshot,
@@ -56,7 +57,7 @@ _Indexes = list[int]
 
 def deleted_as_foreign(environment: Path) -> set[int]:
     """The log indexes of the snapshots that a salvage must not take back from free pages."""
-    return {int(file.stem) for file in environment.glob(f"[0-9]*{_FOREIGN}")}
+    return {int(file.stem) for file in glob(environment, f"[0-9]*{_FOREIGN}")}
 
 
 class LmdbSnapshotStore:

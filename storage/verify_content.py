@@ -40,7 +40,7 @@ from storage.lock import is_held
 from storage.log_table import read_base
 from storage.marker import MARKER_FILE, read_marker
 from storage.pages import DATA_FILE, structure_faults, way_out
-from storage.presence import exists
+from storage.presence import glob
 from storage.segment import QUARANTINE, read_segment
 from storage.snapshots import LmdbSnapshotStore, orphan_chunk_indexes
 from storage.tail_doubt import check_no_loss
@@ -283,7 +283,7 @@ def _check_index(env: LmdbEnv, findings: Findings) -> None:
 
 
 def _check_quarantine(directory: Path, findings: Findings) -> None:
-    files = sorted(directory.glob(f"*{QUARANTINE}")) if exists(directory) else []
+    files = sorted(glob(directory, f"*{QUARANTINE}"))
     for file in files:
         try:
             read_segment(file)

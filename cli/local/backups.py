@@ -42,7 +42,7 @@ from storage.encryption.keyring import master_for
 from storage.lock import LOCK_FILE
 from storage.marker import MARKER_FILE, read_marker
 from storage.platform import open_files
-from storage.presence import exists, is_dir, is_file
+from storage.presence import exists, glob, is_dir, is_file
 
 
 def directory_of(pid: int, cluster_id: str) -> Path | None:
@@ -120,7 +120,7 @@ def _services(root: Path, given: Path | None) -> Iterator[NamedContent]:
                 service, direct_url(service, url, tables) if is_postgres(url) else url
             )
     skipped = {*external, f"{SERVICES}/instance"}  # a restored copy is another process
-    own = *directory.glob("*.commits"), *directory.glob("*.unread")
+    own = *glob(directory, "*.commits"), *glob(directory, "*.unread")
     skipped |= {f"{SERVICES}/{one.name}" for one in own}
     yield from (one for one in read_tree(SERVICES, directory) if one[0] not in skipped)
     yield from read_tree(RESTORED_CONFIG, config)
@@ -129,7 +129,7 @@ def _services(root: Path, given: Path | None) -> Iterator[NamedContent]:
 def use_free_ports(data: Path) -> None:
     """Keep a restored venue off the usual ports, and off those of the original's services."""
     write_durably(data / FREE_PORTS_FILE, b"")
-    for remembered in (data / SERVICES).glob(f"*/{PORTS_FILE}"):
+    for remembered in glob(data / SERVICES, f"*/{PORTS_FILE}"):
         remembered.unlink()
 
 

@@ -25,7 +25,7 @@ from exchange.files.documents import load
 from exchange.node.cluster.links import cluster_of
 from storage.durable import make_directory, move_durably
 from storage.marker import MARKER_FILE
-from storage.presence import exists
+from storage.presence import exists, glob
 
 RETIRED_DIR = "retired"
 
@@ -121,7 +121,7 @@ def _lay_out(data: Path, others: Sequence[LocalNode], entry: ClusterNode) -> Non
             pki.issue(data / PKI_DIR, "node", name, addresses=["127.0.0.1"])
         except pki.PkiError as error:
             raise OperatorFault(str(error)) from error
-    elif not any((data / RETIRED_DIR).glob(f"{name}-*")) and not exists(data / NODES_DIR / name):
+    elif not glob(data / RETIRED_DIR, f"{name}-*") and not exists(data / NODES_DIR / name):
         raise OperatorFault(f"{data / PKI_DIR} has an identity named {name}; choose another name")
     directory = data / NODES_DIR / name
     make_directory(directory)

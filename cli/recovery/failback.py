@@ -17,7 +17,7 @@ from exchange.config.node_config import load_config
 from exchange.node.backup.generations import generation_of
 from exchange.node.backup.layout import BackupError
 from storage.durable import move_durably
-from storage.presence import exists
+from storage.presence import exists, glob
 
 _LAYOUTS = ("node.toml", "*/node.toml", "nodes/*/node.toml", "shards/*/nodes/*/node.toml")
 
@@ -75,7 +75,7 @@ class FailbackChange(NamedTuple):
 def members_in(folder: Path) -> list[FailbackNode]:
     """The cluster nodes in a local venue, a folder of `exchange init`, or one node's folder."""
     found = []
-    for path in sorted(path for layout in _LAYOUTS for path in folder.glob(layout)):
+    for path in sorted(path for layout in _LAYOUTS for path in glob(folder, layout)):
         node = load_config(path)
         if node.cluster:
             found.append(

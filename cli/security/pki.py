@@ -30,7 +30,7 @@ from cli.security.revocation_list import (
 )
 from exchange.config.node_config import SECRETS_KEY_FILE
 from storage.durable import fsync_directory, make_directory, move_durably
-from storage.presence import exists
+from storage.presence import exists, glob
 
 CA = "ca"
 NODE, OPERATOR, MEMBER = "node", "operator", "member"
@@ -236,7 +236,7 @@ def show(directory: Path) -> list[CertificateInfo]:
 
     Raises PkiError if there is none, or a .pem file is no certificate.
     """
-    found = (path for path in directory.glob("*.pem") if path.stem != CRL)
+    found = (path for path in glob(directory, "*.pem") if path.stem != CRL)
     paths = sorted(found, key=lambda path: (path.stem != CA, path.stem))
     if not paths:
         raise PkiError(f"{directory} has no certificates; `exctl pki init` makes them")
@@ -246,7 +246,7 @@ def show(directory: Path) -> list[CertificateInfo]:
 
 def _held(path: Path) -> dict[int, x509.Certificate]:
     """A certificate and its holder's earlier ones, by serial number."""
-    paths = [path, *(path.parent / EARLIER / path.stem).glob("*.pem")]
+    paths = [path, *glob(path.parent / EARLIER / path.stem, "*.pem")]
     return {one.serial_number: one for one in map(_read_certificate, paths)}
 
 

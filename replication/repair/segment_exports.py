@@ -32,8 +32,11 @@ class SegmentExports:
         """Answer a peer, on its link's thread; None if this node lacks those entries too."""
         exported, export = self._exports.get(peer, (None, None))
         if export is None or exported != wanted:
-            if not self._may_have(wanted.last):
-                return None
+            try:
+                if not self._may_have(wanted.last):
+                    return None
+            except OSError as error:
+                return SegmentPart(problem=str(error))
             arguments = "export", str(self._data.path), msgspec.json.encode(wanted).decode()
             export = self._worker.submit(self._child.run, "storage.archive_copy", *arguments)
             self._exports[peer] = wanted, export

@@ -39,7 +39,7 @@ from storage.format import key_u64
 from storage.journal import LmdbJournal
 from storage.lock import DirectoryLock
 from storage.marker import ENCRYPTED_VERSION, MARKER_FILE, Marker, read_marker, write_marker
-from storage.presence import exists
+from storage.presence import exists, glob
 from storage.segment import ARCHIVE, QUARANTINE, read_segment
 
 _STAGING: Final = "rewrite.partial"
@@ -84,7 +84,7 @@ def _rewrite(path: Path, old: Cipher | None, new: Cipher) -> None:
     marker, staging = read_marker(path), path / _STAGING
     if marker is None:
         raise EncryptionError(f"{path} is not a data directory")
-    for aside in (*path.glob("index.aside-*"), *path.glob(f"*/*{DAMAGED}")):
+    for aside in (*glob(path, "index.aside-*"), *glob(path, f"*/*{DAMAGED}")):
         raise EncryptionError(f"{aside} would stay readable: delete it or move it away first")
     for gap in _segments(path, GAP):
         raise EncryptionError(f"{gap} cannot be rewritten: move it away first, and keep it")
@@ -156,7 +156,7 @@ def _finish(path: Path, source: str) -> None:
             fsync_directory(path)
     for store in environment_paths(path)[:2]:
         # File by file: a store may be a link to another disk.
-        for file in (ready / store.name).glob("*"):
+        for file in glob(ready / store.name, "*"):
             if file.stat().st_dev == store.stat().st_dev:
                 file.rename(store / file.name)
             else:
@@ -172,4 +172,4 @@ def _finish(path: Path, source: str) -> None:
 
 def _segments(path: Path, *suffixes: str) -> list[Path]:
     folders = archive_path(path), environment_paths(path)[2]
-    return [file for one in folders for file in one.glob("log-*") if file.suffix in suffixes]
+    return [file for one in folders for file in glob(one, "log-*") if file.suffix in suffixes]

@@ -15,6 +15,7 @@ from storage.env import LmdbEnv, open_environment
 from storage.errors import CorruptionError, StorageError
 from storage.format import u64_key
 from storage.pages import DATA_FILE
+from storage.presence import glob
 from storage.salvage.raw_lmdb import RawLmdb
 from storage.salvage.replacement import has_sound_pages, replacing
 from storage.snapshots import LmdbSnapshotStore
@@ -54,7 +55,7 @@ def drop_events(directory: Path) -> None:
 
 def discard_damaged_index(directory: Path) -> None:
     """Free the space of the replaced files."""
-    for file in environment_paths(directory)[1].glob(f"{DATA_FILE}*{DAMAGED}"):
+    for file in glob(environment_paths(directory)[1], f"{DATA_FILE}*{DAMAGED}"):
         file.unlink()
 
 

@@ -7,9 +7,10 @@ import re
 import pytest
 
 from storage.presence import exists, is_dir, is_file
-from tests.tidy_source import sources
+from tests.tidy_source import PACKAGES, sources
 
 PATH_METHOD = re.compile(r"\.(exists|is_file|is_dir)\(\)")
+PATH_LISTING = re.compile(r"\.r?glob\(")
 
 
 @pytest.mark.parametrize(
@@ -38,3 +39,11 @@ def test_storage_replication_and_the_commands_do_not_use_the_methods_of_path():
     found = {source.module for source in checked if PATH_METHOD.search(source.text)}
 
     assert found == {"storage.platform"}  # it asks only about /proc
+
+
+def test_the_log_and_its_backups_are_not_listed_with_the_methods_of_path():
+    keepers = "storage", "replication", "exchange.node", "cli.recovery"
+    checked = (one for one in sources(*PACKAGES) if one.module.startswith(keepers))
+    found = {one.module for one in checked if PATH_LISTING.search(one.text)}
+
+    assert found == {"storage.platform"}

@@ -22,7 +22,7 @@ from cli.framework.verb import App, Verb, noun, with_app
 from cli.inspection.offline import file_errors
 from cli.inspection.ownership import keeping_owner
 from cli.local.local_exchange import DEFAULT_DATA, DEFAULT_PORT, running
-from storage.presence import exists
+from storage.presence import exists, glob
 
 if TYPE_CHECKING:
     from cli.recovery.restore import VenueRestore
@@ -273,7 +273,7 @@ def _has_data(given: dict[str, Any]) -> bool:
 
     if exists((target := _target(given)) / "INCOMPLETE"):
         raise BackupError(f"a restore into {target} was interrupted; empty it")
-    return any(path.name != "lost+found" for path in target.glob("*"))
+    return any(path.name != "lost+found" for path in glob(target, "*"))
 
 
 def _carry_out(app: App, job: VenueRestore, shard: str, given: dict[str, Any]) -> None:

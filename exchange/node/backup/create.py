@@ -46,7 +46,7 @@ from storage.lock import is_held
 from storage.log_records import LAST_HOLE_KEY
 from storage.marker import read_marker
 from storage.meta import LmdbMeta
-from storage.presence import exists, is_file
+from storage.presence import exists, files_below, is_file
 from storage.snapshot_layout import encode_manifest
 from storage.snapshots import LmdbSnapshotStore
 from storage.tail_doubt import DOUBT_KEY, check_no_loss, read_doubt
@@ -106,7 +106,7 @@ def create_backup(
             facts = stores.meta.items()
             promised = int.from_bytes(facts.get(identity.PROMISED_KEY, b""), "little")
             register = SingleRegister(stores.meta, "", marker.cluster_id).read()
-            files = sorted(path for path in target.rglob("*") if is_file(path))
+            files = files_below(target)
             files.remove(_host_mark(target))
             manifest = Manifest(
                 format=layout.FORMAT,

@@ -18,7 +18,7 @@ from exchange.node.backup.service_files import read_credentials
 from storage.archive import lower_priority
 from storage.data_directory import archive_path, environment_paths
 from storage.errors import StorageError
-from storage.presence import exists
+from storage.presence import exists, glob
 
 SPARE_SHARE = 0.1
 LOOK_S = 0.05
@@ -41,7 +41,7 @@ def _guard_disk(data: Path) -> None:
 
     places = (*environment_paths(data)[:2], archive_path(data))
     size = 0
-    for file in (file for place in places for file in place.glob("*")):
+    for file in (file for place in places for file in glob(place, "*")):
         with suppress(FileNotFoundError):  # renamed, moved to S3 or expired meanwhile
             size += file.stat().st_blocks * 512
     if shutil.disk_usage(data).free < size:

@@ -19,7 +19,7 @@ from exchange.node.backup.create import UNFINISHED, new_directory
 from exchange.node.backup.layout import BackupError
 from exchange.node.backup.venue_layout import MANIFEST, is_outside
 from exchange.redaction import redact
-from storage.presence import is_dir, is_file
+from storage.presence import files_below, glob, is_dir
 
 DATED = "%Y%m%dT%H%M%SZ"
 """The name of a scheduled backup, in UTC."""
@@ -53,7 +53,7 @@ def writing(place: str, endpoint: str = "") -> Iterator[Path]:
             if client.list_objects_v2(Bucket=bucket, Prefix=prefix, MaxKeys=2)["KeyCount"] > 1:
                 raise PlaceTaken(f"{place} is not empty; choose a new prefix. Nothing was changed.")
             yield Path(tmp)
-            names = [str(path.relative_to(tmp)) for path in Path(tmp).rglob("*") if is_file(path)]
+            names = [str(path.relative_to(tmp)) for path in files_below(Path(tmp))]
             for name in sorted(names, key=MANIFEST.__eq__):
                 written.append(prefix + name)
                 client.upload_file(f"{tmp}/{name}", bucket, prefix + name)
@@ -115,7 +115,7 @@ def dated_entries(parent: str, endpoint: str) -> dict[str, set[str]]:
         with open_bucket(parent, endpoint) as (client, bucket, prefix):
             paths = [key.removeprefix(prefix) for key in keys_under(client, bucket, prefix)]
     else:
-        entries = (path for path in Path(parent).glob("*/*") if not path.parent.is_symlink())
+        entries = (path for path in glob(Path(parent), "*/*") if not path.parent.is_symlink())
         paths = [f"{path.parent.name}/{path.name}" for path in entries]
     attempts = defaultdict[str, set[str]](set)
     for name, _, rest in (path.partition("/") for path in sorted(paths)):

@@ -22,7 +22,7 @@ from exchange.node.backup.restore import restore_point
 from storage.encryption.cipher import Cipher
 from storage.encryption.master_key import master_key
 from storage.errors import CorruptionError, EncryptionError
-from storage.presence import exists, is_file
+from storage.presence import exists, glob, is_file
 
 FORMAT: Final = 1
 MANIFEST, SHARDS, STORES = "venue.json", "shards", "stores"
@@ -125,7 +125,7 @@ class VenueBackup:
         if is_file(self.path / layout.MANIFEST) and not exists(self.path / MANIFEST):
             raise BackupError(f"{self.path} is the backup of one cluster; use `exctl backup`")
         if not is_file(self.path / MANIFEST):
-            if dated := sorted(self.path.glob(f"????????T??????Z/{MANIFEST}")):
+            if dated := sorted(glob(self.path, f"????????T??????Z/{MANIFEST}")):
                 raise BackupError(
                     "this folder holds dated backups; add the name of one to its path. The newest "
                     f"finished one is {dated[-1].parent.name}"

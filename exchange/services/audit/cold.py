@@ -19,6 +19,7 @@ from exchange.services.runtime import Context
 from exchange.services.runtime.cold.mover import ColdMover, detached
 from exchange.services.runtime.state.bulk import insert
 from exchange.services.runtime.state.store import Store
+from storage.presence import glob
 
 MOVED = "moved"
 """A mark: the blocks that begin before this leaf have moved."""
@@ -77,7 +78,7 @@ def _empty(store: Store, rows: list[sa.Row[Any]], db: sa.Connection) -> None:
 
 
 def _files(folder: Path) -> list[Path]:
-    return sorted(folder.glob("*.segment"))
+    return sorted(glob(folder, "*.segment"))
 
 
 def _is_old(head: SignedTreeHead, before_ns: int, db: sa.Connection) -> bool:

@@ -14,7 +14,7 @@ from exchange.services.runtime.moving.source import MovingStore
 from exchange.services.runtime.state.checkpoint import read_checkpoint
 from exchange.services.runtime.state.commit_count import buffered_in
 from exchange.services.runtime.state.store import Store, sqlite_url
-from storage.presence import exists
+from storage.presence import exists, glob
 
 
 def settle_for_move(moving: MovingStore) -> None:
@@ -32,6 +32,6 @@ def settle_for_move(moving: MovingStore) -> None:
     finally:
         engine.dispose()
     marker.unlink(missing_ok=True)
-    for path in moving.folder.glob("seen-*"):
+    for path in glob(moving.folder, "seen-*"):
         with suppress(Unreadable):  # as the gateway, which then starts from the present
             moving.files[path.name] = msgspec.json.encode(read_checkpoint(path)[0])

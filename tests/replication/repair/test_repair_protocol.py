@@ -173,6 +173,15 @@ def test_an_export_begins_only_for_an_entry_that_is_in_the_log_or_the_archive(ex
     assert (exports.child.stop.called, exports.pool.shutdowns) == (True, [True])
 
 
+def test_an_archive_that_cannot_be_listed_is_reported_to_the_peer(exports, monkeypatch):
+    def fail(_):
+        raise PermissionError("no access to the archive")
+
+    monkeypatch.setattr(segment_exports, "archived", fail)
+    answer = exports.server.part("b", MissingRange(1, 4, b""), 0)
+    assert answer == SegmentPart(problem="no access to the archive")
+
+
 @pytest.mark.parametrize(("replayable", "is_migrated"), [(b"1", False), (b"", True)])
 def test_a_segment_is_prepared_once_and_kept_until_its_last_part(exports, replayable, is_migrated):
     exports.meta["replayable"] = replayable

@@ -15,6 +15,7 @@ from exchange.api.v1 import backup_service_pb2 as pb
 from exchange.config.node_config import NodeConfig
 from exchange.errors import ClientFault
 from exchange.rpc.call import Call
+from storage.presence import files_below
 
 STAGING: Final = "backup.partial"
 """In the data directory, while a backup is sent."""
@@ -63,7 +64,7 @@ class BackupServicer:
             raise OSError(errors.strip()[-1000:] or f"exit status {child.returncode}")
 
     def _messages(self) -> Iterator[pb.ReadBackupResponse]:
-        for path in sorted(filter(Path.is_file, self._staging.rglob("*"))):
+        for path in files_below(self._staging):
             yield pb.ReadBackupResponse(name=str(path.relative_to(self._staging)))
             with path.open("rb") as file:
                 while part := file.read(PART_BYTES):

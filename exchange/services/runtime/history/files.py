@@ -17,7 +17,7 @@ from exchange.errors import OperatorFault
 from exchange.files.extras import install_hint
 from exchange.model.units import NS_PER_S
 from storage.durable import fsync_directory, new_file
-from storage.presence import exists
+from storage.presence import exists, glob
 
 PUBLIC_TABLES = ("trades", "quotes", "candles", "adjustments", "funding")
 TABLES = (*PUBLIC_TABLES, "orders", "events", "images")
@@ -66,7 +66,9 @@ class LocalFiles:
         self._durable_folders: set[Path] = set()
 
     def names(self, table: str) -> list[str]:
-        found = (str(path.relative_to(self.root)) for path in self.root.glob(f"{table}/*/*"))
+        # Day by day, so that one which may not be read is an error.
+        days = glob(self.root / table, "date=*")
+        found = (f"{table}/{day.name}/{file.name}" for day in days for file in glob(day, "*"))
         return sorted(filter(NAME.fullmatch, found))
 
     def read(self, name: str) -> bytes:
