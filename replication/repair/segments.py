@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import shutil
 from collections.abc import Collection, Mapping
 from contextlib import suppress
@@ -18,6 +19,8 @@ from storage.log_records import LogRecord
 from storage.presence import exists
 from storage.salvage.replacement import STAGING
 from storage.segment import ARCHIVE, SegmentHeader, read_segment, write_segment
+
+log = logging.getLogger("lockstep.node")
 
 
 class LocalArchive:
@@ -71,12 +74,21 @@ class JournalWithArchive(LocalArchive):
     def __init__(self, data: DataDirectory) -> None:
         super().__init__(data.archive_path, data.journal.cipher)
         self._journal = data.journal
+        self._has_warned = False
 
     def sound_record(self, index: int) -> LogRecord | None:
-        """The record at `index`; None if it is damaged or not here."""
+        """The record at `index`; None if it is damaged, unreadable or not here."""
         if index >= self._journal.first_index:
             return self._journal.sound_record(index)
-        return super().sound_record(index)
+        try:
+            record = super().sound_record(index)
+        except OSError as error:  # a peer needs an answer before it can catch up in another way
+            if not self._has_warned:
+                log.warning("cannot read the archive for a repair: %s", error)
+            self._has_warned = True
+            return None
+        self._has_warned = False
+        return record
 
 
 class _FetchedRecords:

@@ -44,3 +44,20 @@ def test_each_entry_comes_from_whoever_has_it(tmp_path, is_encrypted):
         assert repair_segment(own, newer, peers)
         assert repair_segment(own, older, peers)
         assert list(scan_all(own.journal, own.archive_path, 1, 41)) == ENTRIES
+
+
+def test_a_node_with_an_unreadable_archive_still_serves_its_log(tmp_path, caplog):
+    with DataDirectory.open(tmp_path / "data", create=True) as data:
+        data.journal.append(ENTRIES)
+        list(archive_log(data, 11))
+        data.archive_path.rename(tmp_path / "archive")
+        data.archive_path.symlink_to(data.archive_path)  # a loop, which even root cannot list
+        copies = JournalWithArchive(data)
+
+        assert [copies.sound_record(index) for index in (9, 10)] == [None, None]
+        assert copies.sound_record(11).entry == b"entry 11"
+        assert caplog.text.count("cannot read the archive") == 1
+
+        data.archive_path.unlink()
+        (tmp_path / "archive").rename(data.archive_path)
+        assert copies.sound_record(10).entry == b"entry 10"
