@@ -125,6 +125,8 @@ async def test_the_custodians_balance_is_checked_before_the_first_payout(
         if deposited:  # staff accept the surplus, and it holds nothing at the next start
             await d.staff("ReconcileCustody")
             await d.reaches(key, "completed")
+            # A scheduled run that overlapped the payout has stored only a lower bound of it.
+            await d.staff("ReconcileCustody")
             await reboot(d)
             await d.reaches(await d.withdraw("1"), "completed")
 
