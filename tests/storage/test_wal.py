@@ -416,6 +416,7 @@ def test_reads_span_wal_and_lmdb(tmp_path: Path) -> None:
 @pytest.mark.promise(
     "reference/damaged-data.md", "Damage to the last write is not taken for a torn write"
 )
+@pytest.mark.timeout(often(360, thorough=1_800))  # 20,000 rounds take minutes of CPU
 @pytest.mark.parametrize("stripes", [1, 4])
 def test_damage_is_never_taken_for_the_end_or_for_a_torn_write(tmp_path, seed, stripes):
     chance, file = random.Random(seed), tmp_path / WAL_FILE
