@@ -20,8 +20,9 @@ from functools import partial
 
 from chaos.sim.mutants import MUTANTS
 from chaos.sim.native_node import NATIVE_COMMITS
-from chaos.sim.run import Outcome, run_named
-from chaos.sim.shape import DAMAGE_SEEDS, PROMOTION_SEEDS
+from chaos.sim.run import Outcome, play, run_named
+from chaos.sim.shape import DAMAGE_SEEDS, PROMOTION_SEEDS, SICK_NODE_SEEDS
+from chaos.sim.sick_node import SickNodeRun
 from exchange.native.loop import why_unavailable
 
 
@@ -31,6 +32,8 @@ def main(arguments: list[str] | None = None) -> int:
     first, count = options.first, options.seeds
     if options.seed is not None:
         first, count = options.seed, 1
+    elif options.sick:
+        first += SICK_NODE_SEEDS.start
     elif options.promotion:
         first += PROMOTION_SEEDS
     elif options.damage:
@@ -43,7 +46,7 @@ def main(arguments: list[str] | None = None) -> int:
     figures: Counter[str] = Counter()
     healed: list[int] = []
     failed: list[Outcome] = []
-    run = partial(run_named, options.mutant or "", native=options.native)
+    run = partial(_run_seed, options.mutant or "", native=options.native)
     with multiprocessing.get_context("fork").Pool(min(options.jobs, count)) as pool:
         for outcome in pool.imap_unordered(run, seeds):
             faults.update(outcome.faults)
@@ -69,6 +72,12 @@ def main(arguments: list[str] | None = None) -> int:
     return 1 if failed else 0
 
 
+def _run_seed(mutant: str, seed: int, *, native: bool) -> Outcome:
+    if seed in SICK_NODE_SEEDS and not mutant:
+        return play(SickNodeRun(seed, native=native))
+    return run_named(mutant, seed, native=native)
+
+
 def _list(counts: Counter[str]) -> str:
     return ", ".join(f"{count} {name}" for name, count in counts.most_common())
 
@@ -82,6 +91,7 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
     parser = argparse.ArgumentParser("python -m chaos.sim", description=__doc__)
     parser.add_argument("--seeds", type=int, default=300, help="how many seeds (300)")
     parser.add_argument("--first", type=int, default=0, help="the first one (0)")
+    parser.add_argument("--sick", action="store_true", help="those with one sick node of three")
     parser.add_argument("--promotion", action="store_true", help="those where DR is promoted")
     parser.add_argument("--damage", action="store_true", help="those that damage stored files")
     parser.add_argument("--native", action="store_true", help="most nodes use the native path")

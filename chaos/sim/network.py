@@ -14,6 +14,8 @@ from typing import Protocol
 from chaos.sim.world import MS, US, World
 
 KEEPALIVE_NS = 1_500 * MS
+RETRANSMIT_NS = 200 * MS
+"""Linux's shortest retransmission timeout. It doubles each time that the packet is lost again."""
 
 
 class Endpoint(Protocol):
@@ -60,6 +62,7 @@ class Network:
         self._connections: dict[tuple[str, str], Connection] = {}
         self._numbers = 0
         self.delay_spike_ns = 0
+        self.loss_percent: dict[str, int] = {}  # of the packets that a node receives
         self.dial_percent = 15
         self.frames = 0
         self.may_link: Callable[[str, str], bool] = lambda _one, _other: True
@@ -141,6 +144,10 @@ class Network:
         delay = world.between(50 * US, 1_500 * US)
         if self.delay_spike_ns and world.odds(20):
             delay += world.between(0, self.delay_spike_ns)
+        timeout_ns = RETRANSMIT_NS
+        while receiver in self.loss_percent and world.odds(self.loss_percent[receiver]):
+            delay += timeout_ns
+            timeout_ns *= 2
         arrival = max(world.now + delay, connection.last_arrival[sender] + 1)
         connection.last_arrival[sender] = arrival
         endpoint = self._endpoints[receiver]

@@ -48,6 +48,7 @@ class RegisterModel:
         self.history = [self.value]
         self.in_flight: list[RegisterValue] = []
         self.voters: dict[str, Voter] = {}
+        self.has_arbiter = True
         self.arbiter_is_up = True
         self.votes_while_down: Container[str] = ()  # nodes that are repairing their data
         self._seen: dict[str, int] = {}
@@ -68,7 +69,8 @@ class RegisterModel:
     # A leader stays while a majority is linked with it, for who hears it ignores candidates; it
     # hands over to the arbiter. So one link that is cut takes the register from one node.
     def _leader(self) -> str:
-        names = [ARBITER] if self.arbiter_is_up else []
+        voter_count = len(self.voters) + self.has_arbiter
+        names = [ARBITER] if self.has_arbiter and self.arbiter_is_up else []
         names += [
             name
             for name, node in self.voters.items()
@@ -77,7 +79,7 @@ class RegisterModel:
         able = [
             name
             for name in names
-            if 2 * sum(self._are_linked(name, other) for other in names) > len(self.voters) + 1
+            if 2 * sum(self._are_linked(name, other) for other in names) > voter_count
         ]
         if self._leads not in able:
             self._leads = next(iter(able), "")

@@ -69,7 +69,11 @@ class Outcome(NamedTuple):
 
 def run(seed: int, mutant: Mutant = NO_MUTANT, *, native: bool = False) -> Outcome:
     """Run one seed. With `native`, which needs the extension, it is another run, with grants."""
-    simulation = Simulation(seed, mutant, native=native or mutant.needs_grants)
+    return play(Simulation(seed, mutant, native=native or mutant.needs_grants), mutant)
+
+
+def play(simulation: Simulation, mutant: Mutant = NO_MUTANT) -> Outcome:
+    """Play a simulation to its end or its first violation."""
     violation = ""
     with mutant.installed():
         try:

@@ -17,6 +17,9 @@ RECONFIGURATION_SEEDS = range(90_000_000, PROMOTION_SEEDS)
 DAMAGE_SEEDS = range(70_000_000, 80_000_000)
 """These seeds damage the stored files (`damage.py`)."""
 
+SICK_NODE_SEEDS = range(30_000_000, 40_000_000)
+"""These seeds have the production layout, of which one node is sick or lost (`sick_node.py`)."""
+
 
 class RunShape(NamedTuple):
     """The nodes, settings and fault rate that a seed selects for the replication simulator.
@@ -43,6 +46,9 @@ class RunShape(NamedTuple):
 
 def draw(world: World, *, needs_dr: bool = False) -> RunShape:
     """The shape of a seed; with a DR node where its story needs one."""
+    if world.seed in SICK_NODE_SEEDS:
+        plan = ClusterPlan(tuple(PeerPlan(name, DATA) for name in "abc"), "pause")
+        return RunShape(plan, 1_000, serves_by_lease=True, buggify=False, fault_ms=600)
     names = ["a", "b", "c"] if world.odds(25) else ["a", "b"]
     nodes = [PeerPlan(name, DATA) for name in names]
     if world.odds(70) or needs_dr:
