@@ -72,6 +72,17 @@ class RegisterValue(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     single_copy_accepted: bool = False
     committed: int = 0
 
+    def is_planned_after(self, former: str) -> bool:
+        """Whether the change that gave this value took the lead from `former` in a planned switch.
+
+        A planned switch keeps the former primary in sync. A failover does so only to list a second
+        copy. Released nodes refuse a further field, so the order of the two names tells which it
+        was: a planned switch lists the former primary first.
+        """
+        names = list(self.in_sync)
+        may_be_failover = names == [self.primary, former] and self.on_single_copy != "continue"
+        return former in names and not may_be_failover
+
 
 class RegisterStatus(msgspec.Struct, frozen=True):
     """The health of the consensus register, as one node sees it.

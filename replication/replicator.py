@@ -16,6 +16,7 @@ Threads: one thread at a time may call `append` and `grant`. Everything else is 
 from __future__ import annotations
 
 import threading
+import time
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
@@ -442,6 +443,7 @@ class Replicator(GuardedReplica):
     def _tick_on(self) -> None:
         try:
             rest_s, problem = 0.0, ""
+            cpu_ns = time.process_time_ns()
             while not self._stopping.is_set():
                 if self._attention.wait(max(rest_s, TICK_S)):
                     self._attention.clear()
@@ -459,7 +461,9 @@ class Replicator(GuardedReplica):
                         effects += self._replica.on_vitals(now_ns, self._vitals.pop())
                     waits = self._lent.is_writing_durable_mark() if self._lent else False
                     waits |= self._writer.is_waited_for
-                    effects += self._replica.on_tick(now_ns, write_waits=waits)
+                    busy_ns = time.process_time_ns() - cpu_ns
+                    cpu_ns += busy_ns
+                    effects += self._replica.on_tick(now_ns, write_waits=waits, busy_ns=busy_ns)
                     self._take(effects)
                     self._renew_lease()
                     self.pause = self._replica.pause

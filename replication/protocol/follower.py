@@ -13,6 +13,7 @@ It handles messages whose epoch has already been checked (`epoch_fencing.py`). R
 from __future__ import annotations
 
 from replication.protocol.effects import Committed, TruncateLog, WriteEntries
+from replication.protocol.lost_history import KEEP_THIS_COPY
 from replication.protocol.messages import Ack, Heartbeat, Probe, ProbeReply, Sync
 from replication.protocol.messages import Append as AppendMessage
 from replication.protocol.node_state import NodeState
@@ -106,8 +107,7 @@ class Follower:
                 "COMMITTED_ENTRIES_WOULD_BE_CUT",
                 f"primary {state.primary!r} of epoch {state.epoch} has another log from entry "
                 f"{last_kept + 1} on, but this node knows entries up to {self.committed_known} "
-                "as committed. One of the two logs is not this cluster's: compare them with "
-                "`exctl digest --diff`, then wipe the directory of the wrong node",
+                f"as committed. {KEEP_THIS_COPY}",
             )
             return False
         reason = (

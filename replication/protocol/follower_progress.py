@@ -8,11 +8,15 @@ from typing import Final
 
 from replication.protocol.common_prefix import PrefixSearch
 from replication.protocol.messages import Hello, SnapshotPull
+from replication.protocol.timing import MS
 
 WINDOW_BYTES: Final = 8 * 1024 * 1024
 """The most unacknowledged bytes per follower. Sending waits while the window is full."""
 
 WINDOW_MESSAGES: Final = 512
+
+ROUND_TRIP_MAX_NS: Final = 100 * MS
+"""The longest supported round trip between voters. Any delay beyond it counts as lateness."""
 
 PULLS_MAX: Final = 3
 """After this many requests for one chunk, its snapshot is presumed deleted."""
@@ -51,6 +55,7 @@ class FollowerProgress:
         self.sent_ns = 0  # last append
         self.beat_ns = 0  # last heartbeat
         self.echo_ns = 0  # sent_ns of the newest heartbeat it answered
+        self.round_trip_ns = ROUND_TRIP_MAX_NS  # the quickest answer to a heartbeat
         self.progressed_ns = now_ns  # when it last made progress or was caught up
         self.applied_index = 0
         self.is_reading = False  # the shell reads the journal for it
@@ -89,6 +94,12 @@ class FollowerProgress:
         self._in_flight.append((last_index, size))
         self._in_flight_bytes += size
         self.next_index = last_index + 1
+
+    def echoed(self, sent_ns: int, now_ns: int) -> None:
+        """Record that the follower has answered the heartbeat that was sent at `sent_ns`."""
+        if sent_ns > self.echo_ns:
+            self.echo_ns = sent_ns
+            self.round_trip_ns = min(self.round_trip_ns, now_ns - sent_ns)
 
     def acknowledged(self, index: int, now_ns: int) -> None:
         """Record that the follower has flushed up to `index`, and free the send window."""

@@ -11,7 +11,7 @@ from enum import IntEnum
 from typing import Final, Protocol
 
 from replication.identity import DATA
-from replication.protocol.health import HealthMonitor, is_much_slower
+from replication.protocol.health import HealthMonitor, HealthReadings, is_much_slower
 from replication.protocol.messages import Health, TransferOffer
 from replication.protocol.node_state import NodeState
 from replication.protocol.timing import MS, NS_PER_S
@@ -28,16 +28,18 @@ class Trouble(IntEnum):
     NONE = 0
     REPAIR = 1
     SLOW = 2
-    CLOCK = 3
-    FULL = 4
-    UNREACHED = 5
-    REGISTER = 6
-    STALLED = 7
+    LATE = 3
+    CLOCK = 4
+    FULL = 5
+    UNREACHED = 6
+    REGISTER = 7
+    STALLED = 8
 
 
 PATIENCE_NS: Final = {
     Trouble.REPAIR: 1_000 * MS,
     Trouble.SLOW: 250 * MS,  # its measurement already spans two seconds
+    Trouble.LATE: 250 * MS,  # and so does this one
     Trouble.CLOCK: 3_000 * MS,  # voters that follow the same step do so a moment apart
     Trouble.FULL: 1_500 * MS,
     Trouble.UNREACHED: 2_000 * MS,  # long enough that a standby must hear a gateway twice
@@ -48,6 +50,7 @@ PATIENCE_NS: Final = {
 REASONS: Final = {
     Trouble.REPAIR: "this node needs a restart to repair its data",
     Trouble.SLOW: "this node's disk is much slower than another's",
+    Trouble.LATE: "this node stalls or loses packets, and the standbys do not",
     Trouble.CLOCK: "the other voters contradict this node's clock",
     Trouble.FULL: "this node's disk is nearly full",
     Trouble.UNREACHED: "gateways reach another node but not this one",
@@ -135,6 +138,7 @@ class HandOverPolicy:
             Trouble.SLOW: any(
                 is_much_slower(vitals.least_flush_ns, report.usual_flush_ns) for report in reports
             ),
+            Trouble.LATE: self._health.is_late_itself,
             Trouble.CLOCK: state.is_clock_outvoted,
             Trouble.FULL: vitals.is_full,
             Trouble.UNREACHED: (
@@ -187,8 +191,13 @@ class HandOverPolicy:
             return Trouble.UNREACHED
         if not report.has_room:
             return Trouble.FULL
+        # A primary that is late itself cannot time the standbys.
+        if own_trouble is not Trouble.LATE and self._health.members.is_late(name):
+            return Trouble.LATE
+        others: list[HealthReadings | Health] = [vitals, *reports.values()]
+        is_slow = any(is_much_slower(report.least_flush_ns, one.usual_flush_ns) for one in others)
         is_much_faster = is_much_slower(vitals.least_flush_ns, report.usual_flush_ns)
-        if name in self._health.slow or (own_trouble is Trouble.SLOW and not is_much_faster):
+        if is_slow or (own_trouble is Trouble.SLOW and not is_much_faster):
             return Trouble.SLOW
         return Trouble.REPAIR if report.needs_restart else Trouble.NONE
 

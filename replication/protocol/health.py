@@ -1,10 +1,18 @@
-"""Health reports from followers to the primary, and detection of slow disks (rule 17)."""
+"""Health reports, from which a primary learns whether a standby would serve better (rule 16).
+
+Standbys also report to each other. A primary that finds all of them late cannot tell whether the
+fault is its own, but it is if their reports reach each other on time.
+"""
 
 from __future__ import annotations
 
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from replication.identity import DATA, REPLICA
+from replication.protocol.late_members import LateMembers
+from replication.protocol.lateness import RECOVERED_NS, SLOW_FACTOR, SLOW_NS, LostTime
 from replication.protocol.messages import Health
 from replication.protocol.node_state import NodeState
 from replication.protocol.timing import MS
@@ -13,12 +21,11 @@ REPORT_NS: Final = 250 * MS
 REPORT_LASTS_NS: Final = 2_000 * MS
 PERMIT_LASTS_NS: Final = 2 * REPORT_NS
 
-SLOW_NS: Final = 50 * MS
-SLOW_FACTOR: Final = 4
-"""A disk is much slower than another if all its recent flushes exceed both of these."""
+STEADY_GAP_NS: Final = REPORT_NS * 3 // 2
+STEADY_NS: Final = 10_000 * MS
+"""A standby is steady if the other's reports have come without a longer gap for this long."""
 
-RECOVERED_NS: Final = 5_000 * MS
-"""A slow disk has recovered once it has stayed within half those limits for this long."""
+STEADY_SINCE_RELEASE: Final = (0, 6)
 
 ALARM_NS: Final = 100 * MS
 """Flushes that stay above this raise an alarm even if no other disk is quicker."""
@@ -65,7 +72,8 @@ class HealthMonitor:
     It outlives a leadership.
 
     Attributes:
-        slow: the peers whose disks are much slower, and when each was last seen so.
+        members: which standbys are late (rule 17).
+        own_pauses: the time in which this process did not run while it led.
         rest_until_ns: until when the cluster's rate limit forbids a planned hand-over.
         rest_ns: the length of the last rest that this node began.
         needs_restart: whether this node asks for a restart, to repair its data.
@@ -75,13 +83,16 @@ class HealthMonitor:
     def __init__(self, state: NodeState) -> None:
         self._state = state
         self.own = HealthReadings()
-        self.slow: dict[str, int] = {}
+        self.members = LateMembers(state)
+        self.own_pauses = LostTime()
         self.rest_until_ns = 0
         self.rest_ns = 0
         self.needs_restart = False
         self.restart_requests: set[str] = set()
         self._permitted_until_ns = 0
         self._reports: dict[str, _ReceivedReport] = {}
+        self._standby_heard_ns = 0  # the last report of the other standby
+        self._steady_since_ns = state.now_ns
 
     def on_vitals(self, vitals: HealthReadings) -> None:
         """Record this node's measurements, update SLOW_DISK, and report to the primary."""
@@ -129,10 +140,52 @@ class HealthMonitor:
             rest_ns=max(self.rest_until_ns - state.now_ns, 0),
             needs_restart=self.needs_restart,
         )
+        if state.me.kind == DATA:
+            for name in state.plan.data_nodes():
+                if name != state.primary and state.runs_release(name, STEADY_SINCE_RELEASE):
+                    state.send(name, report)
+        if self._is_steady and state.runs_release(state.primary, STEADY_SINCE_RELEASE):
+            report = replace(report, is_steady=True)
         state.send(state.primary, report)
 
+    @property
+    def _is_steady(self) -> bool:
+        now_ns = self._state.now_ns
+        is_heard = now_ns - self._standby_heard_ns <= STEADY_GAP_NS
+        return is_heard and now_ns - self._steady_since_ns >= STEADY_NS
+
+    def on_standby_report(self) -> None:
+        """As a standby, note that a report of the other one has arrived."""
+        now_ns = self._state.now_ns
+        if now_ns - self._standby_heard_ns > STEADY_GAP_NS:
+            self._steady_since_ns = now_ns
+        self._standby_heard_ns = now_ns
+
+    def on_primary_tick(self, paused_ns: int) -> None:
+        """As primary, record for how long this process did not run before a tick."""
+        now_ns = self._state.now_ns
+        pauses = self.own_pauses
+        pauses.add(now_ns, paused_ns)
+        if pauses.late_ns is not None and now_ns - pauses.late_ns >= RECOVERED_NS:
+            pauses.recover()
+
+    @property
+    def is_late_itself(self) -> bool:
+        """As primary, whether this node delays orders while two standbys are in good health.
+
+        With one standby nothing would be gained: orders would still wait for this node.
+        """
+        if not (self.own_pauses.is_lasting or self.members.are_all_late):
+            return False
+        well = [
+            report
+            for report in self.reports().values()
+            if report.is_steady and report.usual_flush_ns < SLOW_NS // 2
+        ]
+        return len(well) > 1
+
     def on_report(self, name: str, report: Health) -> None:
-        """As primary, record a peer's report and compare its disk with the others."""
+        """As primary, record a peer's report."""
         state = self._state
         self._reports[name] = _ReceivedReport(state.now_ns, report)
         if report.needs_restart:
@@ -141,30 +194,6 @@ class HealthMonitor:
             self.restart_requests.discard(name)
         if report.rest_ns:
             self.rest_until_ns = max(self.rest_until_ns, state.now_ns + report.rest_ns)
-        if report.usual_flush_ns:
-            self._update_slow(name, report)
-
-    def _update_slow(self, name: str, report: Health) -> None:
-        """Mark a peer's disk as slow or as recovered, by comparing it with the fastest disk."""
-        state = self._state
-        medians_ns = [self.own.usual_flush_ns, report.usual_flush_ns]
-        medians_ns += [other.usual_flush_ns for other in self.reports().values()]
-        fastest_ns = min(median_ns for median_ns in medians_ns if median_ns)
-        was_slow = name in self.slow
-        # Doubling the median halves the limits, which a slow disk must meet to recover.
-        compared_ns = 2 * report.usual_flush_ns if was_slow else report.least_flush_ns
-        if is_much_slower(compared_ns, fastest_ns):
-            if not was_slow:
-                state.alarm(
-                    f"SLOW_MEMBER_{name}",
-                    f"{name} flushes in {report.usual_flush_ns // MS} ms, another node in "
-                    f"{fastest_ns / MS:.1f} ms: check its disk. Orders wait for it unless two "
-                    "quicker copies are in sync",
-                )
-            self.slow[name] = state.now_ns
-        elif was_slow and state.now_ns - self.slow[name] > RECOVERED_NS:
-            del self.slow[name]
-            state.alarm(f"SLOW_MEMBER_{name}", "")
 
     def reports(self) -> dict[str, Health]:
         """The recent reports, by peer."""
@@ -178,5 +207,5 @@ class HealthMonitor:
     def forget_peers(self) -> None:
         """Discard the peers' reports when this node stops leading."""
         self._reports.clear()
-        self.slow.clear()
+        self.own_pauses.recover()
         self.restart_requests.clear()

@@ -2,7 +2,7 @@
 
 - Rule 2: a member counts until the register commits its removal. A joiner must hold every committed
   entry and counts from the proposal on.
-- Rule 17: a member with a much slower disk stays out while two quicker copies are in sync.
+- Rule 17: a late or flapping member stays out while two copies remain (`late_members.py`).
 - A member that is to restart for a repair leaves first (`repair_restarts.py`).
 - If a follower has promised a higher epoch, the primary raises its own within the same leadership.
 - Rule 3: the commit index is recorded periodically, which exposes a log restored from an old copy
@@ -45,7 +45,7 @@ class InSyncSetManager:
         """
         state = self._state
         if state.change.pending is None and state.register_healthy and not is_offered:
-            self._restarts.on_tick(one_is_enough=self._one_is_enough())
+            self._restarts.on_tick(one_is_enough=self._state.one_copy_is_enough)
             self._propose_next_change()
         self._update_alarm()
 
@@ -56,6 +56,8 @@ class InSyncSetManager:
         self._noted_ns = state.now_ns
         if what != COMMIT_NOTE:
             state.out.append(MembershipChanged(new, what))
+        for name in sorted(old.in_sync.keys() - {*new.in_sync, *new.fenced, self._restarts.chosen}):
+            self._primary.members.on_departure(name)
         if new.epoch != old.epoch:
             state.promise(new.epoch)
             state.epoch = new.epoch
@@ -78,34 +80,34 @@ class InSyncSetManager:
             state.propose("a higher epoch", epoch=primary.required_epoch)
             return
         in_sync = dict(state.register.in_sync)
-        for peer in primary.peers.values():
-            if self._may_join(peer):
-                self._propose_join(in_sync, peer)
-                return
         followers = [name for name in in_sync if name != state.me.name]
-        silent = [name for name in followers if primary.is_gone(name) or primary.is_silent(name)]
+        silent = [name for name in followers if primary.has_failed(name)]
         remaining = {
             name: incarnation for name, incarnation in in_sync.items() if name not in silent
         }
-        if silent and (len(remaining) > 1 or self._one_is_enough()):
+        for peer in primary.peers.values():
+            if self._may_join(peer):
+                self._propose_join(remaining, peer)
+                return
+        if silent and (len(remaining) > 1 or self._state.one_copy_is_enough):
             self._propose(f"{', '.join(silent)} left", remaining)
             return
-        if len(remaining) == 1 and not self._one_is_enough():
+        if len(remaining) == 1 and not self._state.one_copy_is_enough:
             self._bring_in_spare(remaining)
             return
         for name in followers:
             if primary.is_too_slow(name):
                 del in_sync[name]
-                self._propose(f"{name} left: its disk is slow", in_sync)
+                self._propose(f"{name} left: it acknowledges late", in_sync)
                 return
-        if primary.needs_confirmation or self._is_note_due:
+        if primary.may_confirm or self._is_note_due:
             state.propose(COMMIT_NOTE)
         elif self._restarts.chosen in in_sync:
             self._release_for_restart(self._restarts.chosen, in_sync)
 
     def _release_for_restart(self, name: str, in_sync: dict[str, int]) -> None:
         del in_sync[name]
-        if len(in_sync) > 1 or self._one_is_enough():
+        if len(in_sync) > 1 or self._state.one_copy_is_enough:
             self._propose(f"{name} left: it restarts for a repair", in_sync)
         else:
             self._bring_in_spare(in_sync)
@@ -131,7 +133,7 @@ class InSyncSetManager:
         )
 
     def _propose_join(self, in_sync: Mapping[str, int], joiner: FollowerProgress) -> None:
-        """Add a data node to the set, and drop any spare. A promoted DR node keeps itself."""
+        """Add a data node to `in_sync`, and drop any spare. A promoted DR node keeps itself."""
         state = self._state
         members = {
             name: incarnation
@@ -139,15 +141,13 @@ class InSyncSetManager:
             if state.plan.kind(name) != DR or name == state.me.name
         }
         members[joiner.name] = joiner.hello.incarnation
-        self._propose(f"{joiner.name} joined", members)
-
-    def _one_is_enough(self) -> bool:
-        register = self._state.register
-        return (
-            register.on_single_copy == "continue"
-            or register.single_copy_accepted
-            or len(self._state.plan.data_nodes()) == 1
-        )
+        left = [
+            name
+            for name in state.register.in_sync
+            if name not in members and state.plan.kind(name) == DATA
+        ]
+        suffix = f", {', '.join(left)} left" if left else ""
+        self._propose(f"{joiner.name} joined{suffix}", members)
 
     def _bring_in_spare(self, remaining: dict[str, int]) -> None:
         """In "spare" mode, stream all entries to a DR node, and add it once it has caught up."""
@@ -212,6 +212,6 @@ class InSyncSetManager:
         text = "a member of the in-sync set is silent; acknowledgements wait for it"
         answering = self._state.register.in_sync.keys() - silent
         # A pause ends sessions. If two copies answer, commits wait only for the shrink.
-        if self._one_is_enough() or len(answering) > 1:
+        if self._state.one_copy_is_enough or len(answering) > 1:
             return text, False
         return f"{text}, or for {DEGRADE}", True

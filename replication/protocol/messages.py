@@ -263,6 +263,8 @@ class Health(Message, frozen=True, tag=16):
         may_lead: its clock and its view of the register would let it accept an offer.
         rest_ns: what is left of the rest after the last hand-over that it knows of.
         needs_restart: it must restart for a repair, and waits for MayRestart.
+        is_steady: the other standby's reports reach it on time. Sent only if true, and only to
+            release 0.6 or later, because earlier ones refuse a longer message.
     """
 
     least_flush_ns: int
@@ -272,6 +274,7 @@ class Health(Message, frozen=True, tag=16):
     may_lead: bool
     rest_ns: int
     needs_restart: bool = False
+    is_steady: bool = False
 
 
 class MayRestart(Message, frozen=True, tag=17):
@@ -393,6 +396,10 @@ _decoder = msgspec.msgpack.Decoder(Envelope)
 
 
 def encode(envelope: Envelope) -> bytes:
+    body = envelope.body
+    if type(body) is Health and not body.is_steady:
+        short_body = (Health.__struct_config__.tag, *msgspec.structs.astuple(body)[:-1])
+        return _encoder.encode((*msgspec.structs.astuple(envelope)[:-1], short_body))
     return _encoder.encode(envelope)
 
 

@@ -16,6 +16,10 @@ WAY_OUT: Final = (
     "If it is lost for good, `exctl dr promote` continues with what the dr node has, and says "
     "what that lacks"
 )
+WAY_OUT_WITHOUT_DR: Final = (
+    "If it is lost for good, stop the nodes, and restore a backup of the longest log that is left "
+    "(`exctl backup create --config node.toml`, then `exctl backup restore`)"
+)
 
 
 def why_nobody_leads(state: NodeState, recovery: LogRecovery | None = None) -> str:
@@ -36,7 +40,7 @@ def why_nobody_leads(state: NodeState, recovery: LogRecovery | None = None) -> s
         return (
             f"no leader: the log here ends at entry {state.tail.last_index}, and entries up to "
             f"{state.committed_reported} were committed: this data directory is an old copy. "
-            f"Start the other data node with its own. {WAY_OUT}"
+            f"Start another data node that has the newer entries. {_way_out(state)}"
         )
     if state.is_clock_wrong and (state.is_in_sync or not register.version):
         return (
@@ -49,6 +53,12 @@ def why_nobody_leads(state: NodeState, recovery: LogRecovery | None = None) -> s
     if state.is_in_sync or not register.in_sync:
         return "no leader"
     return _why_no_member_leads(state)
+
+
+def _way_out(state: NodeState) -> str:
+    """What this layout can do if the only complete copy is lost."""
+    has_dr_node = any(node.kind == DR for node in state.plan.nodes)
+    return WAY_OUT if has_dr_node else WAY_OUT_WITHOUT_DR
 
 
 def _why_no_member_leads(state: NodeState) -> str:
@@ -72,11 +82,12 @@ def _why_no_member_leads(state: NodeState) -> str:
     if emptied:
         return (
             "no leader: what was acknowledged is complete only in the former data directory of "
-            f"{_join_names(emptied)}, which came back without it: start it with that one. {WAY_OUT}"
+            f"{_join_names(emptied)}, which came back without it: start it with that one. "
+            f"{_way_out(state)}"
         )
     return (
         f"no leader: what was acknowledged is complete only on {_join_names(register.in_sync)}, "
-        f"which does not answer: start it with its data. {WAY_OUT}"
+        f"which does not answer: start it with its data. {_way_out(state)}"
     )
 
 

@@ -27,6 +27,7 @@ PRIMARY_ALARMS = (
     "DR_LAG_",
     "HAND_OVER",
     "LOG_DIFFERS_",
+    "LONGER_HISTORY_",
     "NO_SNAPSHOT_FOR_",
     "REGISTER",
     "SLOW_MEMBER_",
@@ -111,6 +112,7 @@ class NodeState:
         self.applied_index = 0
         self.links: dict[str, LinkHandshake] = {}
         self.boots_at_takeover: dict[str, int] = {}  # the peers' boot ids at the last takeover
+        self.failed_primary = ""  # the node that the last takeover replaced, unless it was planned
         self.last_heard: dict[str, int] = {}  # the time of each peer's last message
         self.alarms: dict[str, str] = {}  # the text of each raised alarm, by name
         self.out: list[Effect] = []  # the effects of the input being handled
@@ -140,6 +142,16 @@ class NodeState:
     def is_in_sync(self) -> bool:
         """Whether the in-sync set lists this node with its current incarnation."""
         return self.register.in_sync.get(self.me.name) == self.me.incarnation
+
+    @property
+    def one_copy_is_enough(self) -> bool:
+        """Whether a primary may commit without a second copy (rule 8)."""
+        register = self.register
+        return (
+            register.on_single_copy == "continue"
+            or register.single_copy_accepted
+            or len(self.plan.data_nodes()) == 1
+        )
 
     @property
     def lacks_committed(self) -> bool:
@@ -176,10 +188,14 @@ class NodeState:
 
     def understands(self, peer: str, kind: type[Message]) -> bool:
         """Whether a peer is linked, has greeted, and runs a release that knows a message."""
+        return self.runs_release(peer, SINCE_RELEASE.get(kind, (0, 0)))
+
+    def runs_release(self, peer: str, oldest: tuple[int, int]) -> bool:
+        """Whether a peer is linked, has greeted, and runs this release or a later one."""
         link = self.links.get(peer)
         if link is None or link.hello is None:
             return False
-        return release_of(link.hello.software) >= SINCE_RELEASE.get(kind, (0, 0))
+        return release_of(link.hello.software) >= oldest
 
     def send(self, peer: str, body: Body) -> None:
         """Send a message stamped with the known epoch and primary; dropped without a link."""

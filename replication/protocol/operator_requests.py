@@ -145,6 +145,7 @@ class ClusterRequestQueue:
         elif request.verb == "unfence":
             fenced = dict(register.fenced)
             fenced.pop(subject, None)
+            primary.members.pardon(subject)
             state.propose(description, fenced=fenced)
         elif request.verb == "degrade":
             remaining = self._members_not_silent(primary)

@@ -24,6 +24,7 @@ from replication.protocol.hand_over import HandOverPolicy
 from replication.protocol.handshake import build_hello
 from replication.protocol.health import HealthMonitor
 from replication.protocol.log_stream import LogStream
+from replication.protocol.lost_history import check_history
 from replication.protocol.messages import Ack, Heartbeat, Hello, ProbeReply, SnapshotPull
 from replication.protocol.node_state import NodeState
 
@@ -49,6 +50,7 @@ class Primary:
     def __init__(self, state: NodeState, health: HealthMonitor | None = None) -> None:
         self._state = state
         self._health = health or HealthMonitor(state)
+        self.members = self._health.members
         self._hand_over = HandOverPolicy(state, self, self._health)
         self.leadership_epoch = state.epoch
         self.inherited_index = state.tail.last_index  # this leadership's entries come after it
@@ -67,9 +69,14 @@ class Primary:
         self._boot_ids = dict(state.boots_at_takeover)
         # The register version from which each restarted member counts again (rule 4).
         self._counts_from_version: dict[str, int] = {}
+        # The former primary counts as silent until it has caught up, since it has just failed.
+        self._failed_primary = state.failed_primary
 
     def begin(self) -> None:
         """Announce the leadership and ask every peer for its log position."""
+        self.members.on_resume()
+        if self._failed_primary not in self._state.register.in_sync:
+            self.members.on_departure(self._failed_primary)
         for peer in list(self._state.links):
             self.ask_hello(peer, "")
         self.advance()
@@ -90,13 +97,7 @@ class Primary:
     @property
     def may_commit(self) -> bool:
         """Whether there are enough copies to commit, or a single copy is permitted."""
-        register = self._state.register
-        return (
-            len(register.in_sync) > 1
-            or register.on_single_copy == "continue"
-            or register.single_copy_accepted
-            or len(self._state.plan.data_nodes()) == 1
-        )
+        return len(self._state.register.in_sync) > 1 or self._state.one_copy_is_enough
 
     @property
     def join_index(self) -> int:
@@ -111,6 +112,12 @@ class Primary:
     def needs_confirmation(self) -> bool:
         """Whether a member that has restarted waits for a change of the register (rule 4)."""
         return any(map(self._is_unconfirmed, self._counts_from_version))
+
+    @property
+    def may_confirm(self) -> bool:
+        """Whether to make that change now. A member in a crash loop must first stay up."""
+        unconfirmed = filter(self._is_unconfirmed, self._counts_from_version)
+        return any(not self.members.is_flapping(name) for name in unconfirmed)
 
     def match_of(self, name: str) -> int:
         """A member's flushed index, as far as it counts for a commit."""
@@ -188,8 +195,10 @@ class Primary:
         if is_counted:  # Commits wait for it, even if it is a spare that has reconnected.
             peer.gets_uncommitted = True
         self.peers[name] = peer
+        self.members.on_hello(name, hello)
         has_restarted = self._boot_ids.get(name) != hello.boot_id
         if has_restarted and is_counted:
+            self.members.on_departure(name)
             # A pending change may have won before the restart, so only a later one confirms.
             pending = state.change.pending
             newest_version = pending.new.version if pending else state.register.version
@@ -199,6 +208,7 @@ class Primary:
             self.required_epoch = max(self.required_epoch, hello.promised + 1)
             return
         self.stream.begin(peer, hello)
+        check_history(state, peer)
         self._send_heartbeat(peer)
 
     def on_refused_epoch(self, promised: int) -> None:
@@ -215,7 +225,7 @@ class Primary:
         now_ns = state.now_ns
         peer.heard_ns = now_ns
         self._acked_ns[name] = now_ns
-        peer.echo_ns = max(peer.echo_ns, ack.echo_ns)
+        peer.echoed(ack.echo_ns, now_ns)
         is_consistent = self.stream.on_ack(peer, ack)
         if not is_consistent:
             state.alarm(
@@ -227,6 +237,9 @@ class Primary:
             return
         if peer.match >= self._send_limit(peer):
             peer.progressed_ns = state.now_ns
+        has_caught_up = peer.stage is Stage.STREAMING and peer.match >= self.inherited_index
+        if name == self._failed_primary and has_caught_up:
+            self._failed_primary = ""
         self.advance()
         if peer.gets_uncommitted or self._has_large_backlog(peer):
             self.stream.pump(peer)
@@ -234,6 +247,7 @@ class Primary:
     def on_probe_reply(self, name: str, reply: ProbeReply) -> None:
         if name in self.peers:
             self.stream.on_probe_reply(self.peers[name], reply)
+            check_history(self._state, self.peers[name])
 
     def on_pull(self, name: str, pull: SnapshotPull) -> None:
         """Serve a follower's request for a snapshot chunk."""
@@ -264,6 +278,10 @@ class Primary:
                 peer.asked_ns = state.now_ns
                 self.ask_hello(name, "an earlier step was not answered")
             self.stream.pump(peer)
+        answering = {
+            name: peer for name, peer in self.peers.items() if not self.is_unresponsive(peer)
+        }
+        self.members.on_tick(answering, self.counted_members(), self._health.own.usual_flush_ns)
         if state.now_ns - self._hellos_asked_ns >= state.timing.retry:
             self._hellos_asked_ns = state.now_ns
             for name in state.links:
@@ -280,6 +298,7 @@ class Primary:
         self._began_ns = shifted(self._began_ns)
         self._flush_progress_ns = shifted(self._flush_progress_ns)
         self._hand_over.on_resume(still_ns)
+        self.members.on_resume()
         self._acked_ns = {name: shifted(acked_ns) for name, acked_ns in self._acked_ns.items()}
         for peer in self.peers.values():
             peer.heard_ns = shifted(peer.heard_ns)
@@ -303,14 +322,20 @@ class Primary:
         return sorted(self._health.restart_requests, key=lambda name: (name in in_sync, name))
 
     def is_too_slow(self, name: str) -> bool:
-        """Whether a peer must stay out of the in-sync set: it is slow, and a member is not."""
-        slow = self._health.slow
-        return name in slow and any(
-            other != self._state.me.name
-            and other not in slow
-            and not (self.is_gone(other) or self.is_silent(other))
-            for other in self._state.register.in_sync
-        )
+        """Whether rule 17 takes a member out of the in-sync set, or keeps another peer out."""
+        state = self._state
+        other_members = [
+            other
+            for other in state.register.in_sync
+            if other not in {state.me.name, name} and not self.has_failed(other)
+        ]
+        if name in state.register.in_sync and self.members.must_leave(name):
+            return bool(other_members)
+        return name not in state.register.in_sync and self.members.must_wait(name, other_members)
+
+    def has_failed(self, name: str) -> bool:
+        """Whether a member is gone or silent."""
+        return self.is_gone(name) or self.is_silent(name)
 
     def lease_until_ns(self) -> int:
         """Until when reads and feeds may be served; 0 = not now."""
@@ -341,7 +366,7 @@ class Primary:
     def is_silent(self, name: str) -> bool:
         """Whether a member has not answered or flushed for `shrink`, or has another disk now."""
         state = self._state
-        if state.chance("hasty shrink"):
+        if name == self._failed_primary or state.chance("hasty shrink"):
             return True
         silent_since_ns = self._acked_ns.get(name, self._began_ns)
         peer = self.peers.get(name)

@@ -23,6 +23,7 @@ from replication.protocol.disaster_recovery import LossBound, loss_bound, promot
 from replication.protocol.effects import Effect, ReadChunk, ReadEntries, RoleChanged
 from replication.protocol.handshake import GENERATION_OLD
 from replication.protocol.health import HealthReadings
+from replication.protocol.lateness import SLOW_NS
 from replication.protocol.log_stream import SNAPSHOT_GAP_ENTRIES, SnapshotDescriptor
 from replication.protocol.log_tail import JournalView
 from replication.protocol.native_grant import GrantManager, NativeGrant, NativeLogMachine
@@ -419,8 +420,12 @@ class Replica:
         self._roles.intake.on_install_failed(why)
         return self._finish_input()
 
-    def on_tick(self, now_ns: int, *, write_waits: bool = False) -> list[Effect]:
-        """Run timers. Call at least twice per heartbeat interval, or after `rest_ns`."""
+    def on_tick(self, now_ns: int, *, write_waits: bool = False, busy_ns: int = 0) -> list[Effect]:
+        """Run timers. Call at least twice per heartbeat interval, or after `rest_ns`.
+
+        `busy_ns` is the CPU time that the process has used since the last tick. A tick that comes
+        late because the process works is no sign of a sick host.
+        """
         state = self._begin_input_under_grant(now_ns)
         roles = self._roles
         if state.is_halted:
@@ -436,6 +441,7 @@ class Replica:
             state.out.append(retry)
         roles.check_handshakes()
         if roles.primary is not None and roles.membership is not None:
+            self._record_pause(gap_ns - busy_ns)
             roles.primary.on_tick(write_waits=write_waits)
             is_switching = bool(roles.requests.transfer_to)
             successor = roles.primary.check_hand_over(is_switching=is_switching)
@@ -450,6 +456,15 @@ class Replica:
                 roles.takeover.on_tick()
         roles.requests.on_tick(roles.primary)
         return self._finish_input()
+
+    def _record_pause(self, idle_ns: int) -> None:
+        """As primary, count the time between two ticks as a pause if no sleep explains it."""
+        health = self._roles.health
+        longest_sleep_ns = min(self._state.timing.heartbeat, REST_MAX)
+        is_pause = idle_ns > longest_sleep_ns + 2 * SLOW_NS
+        health.on_primary_tick(idle_ns if is_pause else 0)
+        if is_pause:
+            health.members.on_resume()
 
     def rest_ns(self) -> int:
         """How long the shell may sleep after a tick if no input arrives; 0 = tick soon."""

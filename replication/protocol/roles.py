@@ -97,6 +97,8 @@ class RoleDispatcher:
                 and envelope.primary == state.me.name
             ):
                 self._on_follower_message(peer, body)
+            elif type(body) is m.Health:
+                self.health.on_standby_report()
 
     def role_now(self) -> RoleChanged:
         """Derive this node's current role from its state."""

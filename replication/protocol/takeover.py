@@ -1,7 +1,9 @@
 """Failover: decide when an in-sync node takes over from the primary, and propose it.
 
 - Rule 3: only a data node listed in sync with its current incarnation may try. It proposes a higher
-  epoch with itself as primary and, except in a planned switch, as the only in-sync member.
+  epoch with itself as primary. The members that it reaches stay in sync. Unless one copy is enough,
+  it never lists itself alone: if it died then, no other node could lead, although it has
+  acknowledged nothing.
 - Rule 4: it first promises, durably, to reject lower epochs.
 - Rule 13: a restarted promoted node leads once another node has answered it.
 - Rule 14: a node whose wall clock is wrong, or not yet compared, does not try.
@@ -17,6 +19,8 @@ first, and the last primary wins a tie. The rest are staggered by node order, wi
 
 from __future__ import annotations
 
+from typing import Final
+
 from replication.identity import DATA, PROMOTED
 from replication.protocol.disaster_recovery import LOSS_EPOCHS
 from replication.protocol.follower import Follower
@@ -24,6 +28,9 @@ from replication.protocol.log_recovery import LogRecovery
 from replication.protocol.messages import TransferOffer, TransferRefused
 from replication.protocol.no_primary_alarm import NO_PRIMARY_AFTER_NS, why_nobody_leads
 from replication.protocol.node_state import NodeState
+
+UNHEARD_DOUBLINGS_MAX: Final = 6
+"""How often the wait for a primary that was never heard doubles, from `grace` on."""
 
 
 class Takeover:
@@ -37,6 +44,9 @@ class Takeover:
         self._link_down_ns: int | None = None
         self._stale_since_ns: int | None = None
         self._has_seen_no_primary = True  # since this process started
+        self._is_primary_unheard = False  # only the register has named the present one
+        self._idle_leaderships = 0  # in a row, without a commit or a word from another primary
+        self._committed_at_takeover = 0
         self._offer_epoch = 0  # the epoch in which this node last accepted a planned switch
         self._offer_until_ns = 0  # when that switch times out
         self._forced_until_ns = 0  # when an operator's request to take over times out
@@ -49,18 +59,25 @@ class Takeover:
         self._follower.heard_ns = self._state.now_ns
         self.recovery.stop()
         self._has_seen_no_primary = False
+        self._is_primary_unheard = False
+        self._idle_leaderships = 0
         self._link_down_ns = None
         self._stale_since_ns = None
 
     def on_lead(self) -> None:
         """Record that this node has become primary. Its timers were about the former one."""
         self._has_seen_no_primary = False
+        self._idle_leaderships += 1
+        self._committed_at_takeover = self._state.committed
         self._link_down_ns = None
         self._stale_since_ns = None
 
     def on_other_primary(self) -> None:
         """Forget a broken link to the former primary, which says nothing about the new one."""
         self._link_down_ns = None
+        self._is_primary_unheard = True
+        if self._state.committed > self._committed_at_takeover:
+            self._idle_leaderships = 0
 
     def on_stale_primary(self) -> None:
         """Note a primary in a stale epoch, and give it time to raise its epoch."""
@@ -115,7 +132,7 @@ class Takeover:
         elif self.recovery.applies:
             self._recover()
         elif self._has_complete_log and self._is_still_offered:
-            self._propose_takeover(dict(state.register.in_sync), {})
+            self._propose_switch()
         elif self._has_complete_log and self._has_peer_consent:
             self._take_over_if_due()
 
@@ -126,7 +143,7 @@ class Takeover:
         state.alarm("NO_PRIMARY", text)
 
     def _take_over_if_due(self) -> None:
-        """Take over alone, if the primary has timed out or an operator fences it."""
+        """Take over, if the primary has timed out or an operator fences it."""
         state = self._state
         is_forced = (
             state.now_ns <= self._forced_until_ns and state.register.primary in self._forced_fence
@@ -134,7 +151,7 @@ class Takeover:
         if is_forced or state.now_ns >= self._due_ns() or state.chance("hasty takeover"):
             self._forced_until_ns = 0
             fence = self._forced_fence if is_forced else {}
-            self._propose_takeover({state.me.name: state.me.incarnation}, fence)
+            self._propose_failover(fence)
 
     def on_offer(self, offer: TransferOffer) -> None:
         """Accept the primary's offer of the lead by proposing a takeover, or refuse it."""
@@ -144,12 +161,11 @@ class Takeover:
             state.send(state.primary, TransferRefused(refusal))
             return
         if offer.keeps_me:
-            in_sync = dict(state.register.in_sync)
             self._offer_epoch = state.epoch
             self._offer_until_ns = state.now_ns + state.timing.transfer
+            self._propose_switch()
         else:
-            in_sync = {state.me.name: state.me.incarnation}
-        self._propose_takeover(in_sync, {})
+            self._propose_failover({})
 
     def _why_refuse(self, offer: TransferOffer) -> str:
         state = self._state
@@ -189,7 +205,7 @@ class Takeover:
         if state.now_ns >= self._due_ns() or state.chance("hasty takeover"):
             recovery.on_tick()
             if self._has_peer_consent and not recovery.obstacle():
-                self._propose_takeover({state.me.name: state.me.incarnation}, {}, recovery.promised)
+                self._propose_failover({}, recovery.promised)
 
     # A restored directory keeps its incarnation, so being listed in sync is not enough.
     @property
@@ -214,6 +230,45 @@ class Takeover:
         has_waited = state.now_ns - self._started_ns >= state.timing.boot_grace
         return has_waited and (any(answers) or state.register.single_copy_accepted)
 
+    def _propose_switch(self) -> None:
+        """Accept a planned switch, in which every member stays in sync."""
+        state = self._state
+        register = state.register
+        state.failed_primary = ""
+        # The former primary comes first (`RegisterValue.is_planned_after`).
+        names = sorted(register.in_sync, key=lambda name: name != register.primary)
+        self._propose_takeover({name: register.in_sync[name] for name in names}, {})
+
+    def _propose_failover(self, fence: dict[str, str], peer_promised: int = 0) -> None:
+        """Replace a primary that has failed."""
+        state = self._state
+        register = state.register
+        state.failed_primary = register.primary if register.primary != state.me.name else ""
+        in_sync = {state.me.name: state.me.incarnation}
+        if not self.recovery.accepts_loss:  # The new history is on this node alone.
+            in_sync |= {name: register.in_sync[name] for name in self._members_to_keep(fence)}
+        self._propose_takeover(in_sync, fence, peer_promised)
+
+    def _members_to_keep(self, fence: dict[str, str]) -> list[str]:
+        """The other members that stay in sync after a failover."""
+        state = self._state
+        standby_count = len(state.plan.data_nodes()) - 1
+        if state.is_promoted or (state.one_copy_is_enough and standby_count <= 1):
+            return []
+        in_sync = state.register.in_sync
+        others = [name for name in in_sync if name != state.me.name and name not in fence]
+        incarnations = {
+            name: link.hello.incarnation for name, link in state.links.items() if link.hello
+        }
+        reached = [
+            name
+            for name in others
+            if name != state.failed_primary and incarnations.get(name) == in_sync[name]
+        ]
+        if reached or state.one_copy_is_enough:
+            return reached
+        return [state.failed_primary] if state.failed_primary in others else others
+
     def _propose_takeover(
         self, in_sync: dict[str, int], fence: dict[str, str], peer_promised: int = 0
     ) -> None:
@@ -223,13 +278,12 @@ class Takeover:
         accepts_loss = self.recovery.accepts_loss
         if accepts_loss:
             epoch += LOSS_EPOCHS  # The jump marks the start of a new history.
-        members = {name: incarnation for name, incarnation in in_sync.items() if name not in fence}
         state.promise(epoch)
         self._follower.drop_sync()
         self.recovery.stop()
         state.primary = ""
         state.epoch = epoch
-        fields: dict[str, object] = {"epoch": epoch, "primary": state.me.name, "in_sync": members}
+        fields: dict[str, object] = {"epoch": epoch, "primary": state.me.name, "in_sync": in_sync}
         if state.register.version == 0:
             fields["on_single_copy"] = state.plan.on_single_copy
         if accepts_loss:
@@ -254,6 +308,11 @@ class Takeover:
         suspected_ns = self._follower.heard_ns + timing.suspect
         lease_over_ns = self._follower.lease_granted_ns + timing.grace
         due_ns = max(suspected_ns, lease_over_ns)
+        if self._is_primary_unheard:
+            # Two members that reach the register but not each other depose each other in turn.
+            # Each waits longer every time, so that a third copy can join one of them.
+            doublings = min(self._idle_leaderships, UNHEARD_DOUBLINGS_MAX)
+            due_ns = max(due_ns, self._follower.heard_ns + timing.grace * 2**doublings)
         if self._link_down_ns is not None:
             # A primary loses its lease with the link, so there is none to wait for.
             due_ns = min(due_ns, self._link_down_ns + timing.link_down)

@@ -49,10 +49,7 @@ class RegisterCommandResult(msgspec.Struct, frozen=True):
 
 
 class PrimaryChange(msgspec.Struct, frozen=True):
-    """A change of the register that gave the lead to another node. It is derived, never stored.
-
-    `is_planned`: the former primary stayed in sync, which it does only in a planned switch.
-    """
+    """A change of the register that gave the lead to another node. It is derived, never stored."""
 
     former: str
     successor: str
@@ -100,7 +97,7 @@ class RegisterState:
         ):
             return self._applied(change, CasOutcome.LOST, is_changed=False)
         if held.primary and new.primary != held.primary:
-            is_planned = held.primary in new.in_sync
+            is_planned = new.is_planned_after(held.primary)
             change_of_primary = PrimaryChange(held.primary, new.primary, new.epoch, is_planned)
             self.last_primary_change = change_of_primary
         self.value = new

@@ -196,6 +196,7 @@ class Lab:
         plans += [PeerPlan(name, "dr") for name in dr]
         self.plan = ClusterPlan(tuple(plans), mode)
         self.register = RegisterValue("c1", generation)
+        self.history: list[RegisterValue] = []  # every later value
         self.register_up = True
         self.queue: deque[tuple[str, str, int, bytes]] = deque()
         self.asked: deque[tuple[Node, e.CompareAndSet]] = deque()
@@ -298,6 +299,7 @@ class Lab:
             outcome = CasOutcome.UNKNOWN
         elif self.register.version == effect.expected_version:
             self.register = effect.new
+            self.history.append(effect.new)
             outcome = CasOutcome.WON
         else:
             outcome = CasOutcome.LOST

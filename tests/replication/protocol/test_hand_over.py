@@ -198,36 +198,19 @@ def test_the_slow_disk_alarm_rises_with_the_minimum_and_ends_with_the_median():
         assert ("SLOW_DISK" in state.alarms) == is_raised
 
 
-def test_a_slow_member_recovers_after_five_seconds_within_half_the_limit():
-    state = node_state()
-    health = HealthMonitor(state)
-    health.own = QUICK
-    for ms, ns, flush_ms, is_slow in [
-        (0, 0, 50, False),
-        (0, 0, 51, True),
-        (100, 0, 26, True),
-        (5100, 0, 25, True),
-        (5100, 1, 0, True),  # 0 = not measured
-        (5100, 1, 25, False),
-    ]:
-        at(state, ms, ns)
-        health.on_report("b", m.Health(flush_ms * MS, flush_ms * MS, *[True] * 3, 0))
-        assert ("b" in health.slow, "SLOW_MEMBER_b" in state.alarms) == (is_slow, is_slow)
-
-
 def test_a_report_counts_for_two_seconds_and_one_leadership():
     state = node_state()
     health = HealthMonitor(state)
     slow = m.Health(99 * MS, 99 * MS, *[True] * 3, rest_ns=7, needs_restart=True)
     health.on_report("b", replace(WELL, rest_ns=9))
     health.on_report("c", slow)
-    assert (health.rest_until_ns, list(health.slow)) == (START + 9, ["c"])
+    assert health.rest_until_ns == START + 9
     at(state, 2000, 1)
     assert health.reports() == {}
     at(state, 2000)
     assert health.reports() == {"b": replace(WELL, rest_ns=9), "c": slow}
     health.forget_peers()
-    assert (health.reports(), health.slow, health.restart_requests) == ({}, {}, set())
+    assert (health.reports(), health.restart_requests) == ({}, set())
 
 
 @pytest.mark.parametrize(

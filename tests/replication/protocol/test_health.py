@@ -49,15 +49,6 @@ def test_the_lead_moves_only_to_a_lesser_trouble(primary, standby, leader):
     assert (len(lab.register.in_sync), lab["a"].answers()) == (2, [])
 
 
-def test_a_slow_member_returns_only_after_it_has_stayed_quick():
-    lab = Lab("a", "b", "c").settle()
-    for seconds, vitals in [(1, SLOW), (3, QUICK), (1, SLOW), (3, QUICK)]:
-        live(lab, seconds, a=QUICK, b=QUICK, c=vitals)
-        assert set(lab.register.in_sync) == {"a", "b"}
-    live(lab, 3, a=QUICK, b=QUICK, c=QUICK)
-    assert "c" in lab.register.in_sync
-
-
 @pytest.mark.parametrize(("release", "is_sent"), [("0.4.0+rules.11", False), ("0.10.0", True)])
 def test_reports_go_only_to_a_release_that_knows_them(release, is_sent):
     lab = Lab("a", "b")

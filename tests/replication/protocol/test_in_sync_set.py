@@ -6,13 +6,11 @@ import pytest
 from msgspec.structs import replace
 
 from replication.protocol import messages as m
-from replication.protocol.effects import Committed, StorePromise
+from replication.protocol.effects import StorePromise
 from replication.protocol.health import HealthMonitor
 from replication.protocol.in_sync_set import InSyncSetManager
 from tests.replication.lone_node import (
-    START,
     ack,
-    append,
     at,
     connect,
     lead,
@@ -20,7 +18,6 @@ from tests.replication.lone_node import (
     node_state,
     proposed,
     receivers,
-    take,
 )
 
 HOUR_MS = 3_600_000
@@ -142,17 +139,6 @@ def test_the_commit_index_is_noted_an_hour_after_the_last_change():
     state.out.clear()
     cluster.win()
     assert state.out == []
-
-
-def test_a_slow_third_copy_leaves_and_commits_stop_waiting_for_it():
-    cluster = Cluster("bc", nodes="abc", in_sync="abc")
-    cluster.health.slow["b"] = START
-    append(cluster.state)
-    cluster.primary.on_proposed()
-    ack(cluster.state, cluster.primary, "c", 6)
-    assert cluster.tick() == "ac"
-    cluster.win()
-    assert take(cluster.state, Committed) == [Committed(6)]
 
 
 @pytest.mark.parametrize(

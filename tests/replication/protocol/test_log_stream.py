@@ -74,6 +74,7 @@ def test_logs_that_do_not_overlap_cannot_be_compared(base, stage, commons):
 
 
 def test_only_a_digest_of_the_probed_entry_advances_the_search():
+    """The logs differ at a committed entry, so the offer must let the follower see that."""
     state, stream, peer = begin(4, pruned=3, snapshot=9, last_digest=OTHER_DIGEST, committed=4)
     assert (sent(state), peer.sync_id) == ([("b", m.Probe(4))], 0)
     at(state, 10)
@@ -82,6 +83,12 @@ def test_only_a_digest_of_the_probed_entry_advances_the_search():
     assert state.out == []
     stream.on_probe_reply(peer, m.ProbeReply(4, OTHER_DIGEST))
     assert (sent(state), peer.asked_ns) == ([("b", m.Probe(3))], state.now_ns)
+    stream.on_probe_reply(peer, m.ProbeReply(3, OTHER_DIGEST))
+    assert offered_from(state) == [2]
+
+
+def test_a_follower_that_differs_only_above_its_commits_gets_the_snapshot():
+    state, stream, peer = begin(4, pruned=3, snapshot=9, last_digest=OTHER_DIGEST, committed=2)
     stream.on_probe_reply(peer, m.ProbeReply(3, OTHER_DIGEST))
     assert offered_from(state) == [-1]
 

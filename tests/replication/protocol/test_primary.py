@@ -297,17 +297,6 @@ def test_restart_requests_put_members_last_and_end_with_the_link():
     assert (primary.needing_restart(), list(primary.peers)) == (["b"], ["b"])
 
 
-def test_a_slow_member_is_needed_once_the_quick_one_is_gone():
-    state = node_state(nodes="abc", in_sync="abc")
-    health = HealthMonitor(state)
-    primary = lead(state, health, b=5, c=5)
-    health.slow["b"] = START
-    assert (primary.is_too_slow("b"), primary.is_too_slow("c")) == (True, False)
-    del state.links["c"]
-    at(state, 401)
-    assert not primary.is_too_slow("b")
-
-
 def test_a_joiner_needs_the_inherited_log_and_then_every_commit():
     state = node_state()
     primary = lead(state, b=4)

@@ -240,11 +240,11 @@ def test_a_joiner_has_whatever_an_earlier_leader_may_have_acknowledged() -> None
     lab.restart(old, wiped=True)
     lab[old].disk_stuck = True
     lab.run(2_000)
-    assert set(lab.register.in_sync) == {new}
+    assert lab.register.in_sync[old] != lab[old].incarnation
     lab[old].disk_stuck = False
     lab[old].flush()
     lab.run(500)
-    assert set(lab.register.in_sync) == {"a", "b"}
+    assert lab.register.in_sync == {name: lab[name].incarnation for name in "ab"}
 
 
 def test_a_wiped_primary_is_not_a_primary_any_more() -> None:

@@ -66,7 +66,7 @@ def test_silence_leads_to_a_promise_and_then_a_takeover_alone():
         ({390: "down"}, 400),
         ({10: "other-down"}, 400),
         ({10: "down", 20: "heard"}, 20 + 400),
-        ({10: "down", 20: "other-primary"}, 400),
+        ({10: "down", 20: "other-primary"}, 900),
         ({10: "down", 20: "lead"}, 400),
         ({10: "down", 30: "relinking"}, 10 + 100),
         ({10: "down", 90: "relinking"}, 90 + 50),

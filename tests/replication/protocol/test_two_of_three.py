@@ -1,0 +1,154 @@
+"""Two of three nodes lead after any failover, and a cluster that went back in time is noticed."""
+
+from __future__ import annotations
+
+import pytest
+
+from replication.protocol.effects import HaltNode
+from replication.protocol.log_stream import SnapshotDescriptor
+from replication.raft.state import RegisterCommand, RegisterState, pack_change
+from replication.register import RegisterValue
+from tests.replication.lab import Lab
+
+
+def alarms(lab, name):
+    return lab[name].replica.status(lab.now).alarms
+
+
+def run_until_a_takeover(lab):
+    """Return the register value that the next takeover wrote."""
+    epoch = lab.register.epoch
+    for _ in range(500):
+        lab.run(10)
+        if lab.register.epoch > epoch:
+            return next(value for value in lab.history if value.epoch > epoch)
+    raise AssertionError("nobody takes over")
+
+
+@pytest.mark.parametrize(
+    ("nodes", "mode", "down", "in_sync"),
+    [
+        ("abc", "pause", "", "bc"),
+        ("abc", "pause", "c", "ba"),
+        ("abc", "continue", "", "bc"),
+        ("abc", "continue", "c", "b"),
+        ("ab", "pause", "", "ba"),
+        ("ab", "spare", "", "ba"),
+        ("ab", "continue", "", "b"),
+    ],
+)
+def test_a_failover_lists_one_node_only_if_one_copy_is_enough(nodes, mode, down, in_sync):
+    lab = Lab(*nodes, mode=mode).settle()
+    for name in (*down, "a"):
+        lab.kill(name)
+    assert "".join(run_until_a_takeover(lab).in_sync) == in_sync
+
+
+@pytest.mark.promise("handbook/alerts.md", "No node leads")
+def test_the_old_primary_leads_again_when_its_successor_dies_on_taking_over():
+    lab = Lab("a", "b", "c", mode="pause").settle()
+    lab.kill("c")
+    lab.run(500)
+    entries = lab.write(3)
+    lab.kill("a")
+    run_until_a_takeover(lab)
+    lab.kill("b")
+    lab.restart("a")
+    lab.restart("c")
+    lab.run(1_500)
+    entries += lab.write(1)
+    assert (lab["c"].entries(), lab["a"].replica.committed_index) == (entries, 4)
+
+
+def test_the_spare_replaces_a_dead_primary_without_waiting_for_it():
+    lab = Lab("a", "b", mode="spare", dr=("d",)).settle()
+    lab.kill("a")
+    run_until_a_takeover(lab)
+    lab.run(30)
+    assert set(lab.register.in_sync) == {"b", "d"}
+
+
+def test_two_members_that_cannot_reach_each_other_depose_each_other_ever_less_often():
+    lab = Lab("a", "b", mode="pause").settle()
+    lab.cut("a", "b")
+    lab.run(30_000)
+    assert lab.register.epoch < 12
+    lab.link_all()
+    lab.run(300)
+    lab.write(1)
+    assert lab.primary().replica.committed_index == 1
+
+
+@pytest.mark.parametrize("mode", ["pause", "spare", "continue"])
+@pytest.mark.parametrize("nodes", ["ab", "abc"])
+def test_the_register_tells_a_planned_switch_from_a_failover(nodes, mode):
+    lab = Lab(*nodes, mode=mode).settle()
+    for old, new in ("ab", "ba"):
+        lab.ask(old, "transfer", new)
+        lab.run(300)
+    lab.kill("a")
+    lab.run(500)
+    register = RegisterState(RegisterValue("c1"))
+    changes = {}
+    for value in lab.history:
+        register.apply(
+            pack_change(RegisterCommand("a", 1, value.version, value.version - 1, value))
+        )
+        if change := register.last_primary_change:
+            changes[change.epoch] = change.is_planned
+    assert list(changes.values()) == [True, True, False]
+
+
+@pytest.mark.parametrize("dr", [(), ("d",)])
+def test_the_alarm_advises_a_promotion_only_where_there_is_a_dr_node(dr):
+    lab = Lab("a", "b", "c", mode="pause", dr=dr).settle()
+    lab.kill("c")
+    lab.run(500)
+    lab.write(1)
+    for name in "ab":
+        lab.kill(name)
+    lab.restart("c")
+    lab.run(4_000)
+    text = alarms(lab, "c")["NO_PRIMARY"]
+    assert ("dr promote" in text, "restore a backup" in text) == (bool(dr), not dr)
+
+
+def two_go_back(written_since):
+    """Nodes a and b return as they were after 5 of 25 entries, and lead without c."""
+    lab = Lab("a", "b", "c", mode="pause").settle()
+    lab.write(25)
+    lab.run(200)
+    lab.write(1)
+    for name in "abc":
+        lab.kill(name)
+    for name in "ab":
+        lab[name].journal.truncate_suffix(6, lab.quarantine / name, "a disk snapshot")
+        lab[name].stored_committed = 5
+        lab.restart(name)
+    lab.run(2_000)
+    for number in range(written_since):
+        lab.primary().propose(b"another entry %d" % number)
+        lab.deliver()
+    return lab
+
+
+@pytest.mark.promise("reference/backup.md", "If the nodes were started anyway")
+@pytest.mark.parametrize(("written_since", "pruned"), [(0, 0), (3, 0), (40, 0), (40, 20)])
+def test_a_peer_with_a_longer_history_raises_an_alarm_and_keeps_its_log(written_since, pruned):
+    lab = two_go_back(written_since)
+    primary = lab.primary()
+    if pruned:
+        facts = SnapshotDescriptor(40, primary.journal.chain_digest(40), 1, b"manifest")
+        primary.journal.delete_prefix(pruned + 1)
+        primary.perform(primary.replica.on_snapshot(lab.now, facts))
+    lab.restart("c")
+    lab.run(100)
+    (halt,) = [one for one in lab["c"].told if isinstance(one, HaltNode)]
+    assert "Keep this data directory" in halt.text
+    assert len(lab["c"].entries()) == 26
+    lab.kill("c")
+    lab.run(10_000)
+    assert "keep the data directory of c" in alarms(lab, primary.name)["LONGER_HISTORY_c"]
+    lab.restart("c", wiped=True)
+    lab.run(300)
+    assert alarms(lab, primary.name) == {}
