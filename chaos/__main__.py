@@ -9,6 +9,7 @@ Exits with 1 on a violation and keeps that run's directory. Results go to `var/c
     python -m chaos netns --faults 30            each node in a network namespace; needs root
     python -m chaos power --faults 100           real power cuts that damage files; needs root
     python -m chaos calm --minutes 30            no faults; primary and in-sync set must not change
+    python -m chaos availability --minutes 120   the seconds that a fault of one node costs; root
     python -m chaos single --kills 200 --seed 7  one node, kill -9
     python -m chaos behind --commands 10000000   a standby that lacks them gets in sync again
     python -m chaos day --shards 2 --seed 1      a trading day; all records of its trades must agree
@@ -40,9 +41,11 @@ from chaos.faults.catalog import (
     STAMPS,
 )
 from chaos.faults.fault import NAMESPACES, SHIM, Fault
+from chaos.faults.one_node_faults import ONE_NODE_FAULTS
 from chaos.rig import disk_image, namespaces, shim
 from chaos.rig.site import LAYOUTS
 from chaos.runs import (
+    availability,
     behind,
     calm,
     cluster_run,
@@ -87,6 +90,8 @@ def main(arguments: list[str] | None = None) -> int:
         return _power(options)
     if options.kind == "calm":
         return _calm(options)
+    if options.kind == "availability":
+        return _availability(options)
     if options.kind == "soak":
         return _cluster("soak", soak.rounds(options.minutes, _tell), options.seed, options.output)
     if options.kind == "behind":
@@ -162,6 +167,24 @@ def _calm(options: argparse.Namespace) -> int:
     work = functools.partial(calm.run, seed=seed, steps=steps, layout=layout, tell=_tell)
     head = f"{options.minutes} min of load without faults, layout {layout}, seed {seed}"
     return _run("calm", head, work, report.cluster_table, options.output)
+
+
+def _availability(options: argparse.Namespace) -> int:
+    if why := namespaces.missing() or shim.missing():
+        _tell(f"{why}; `python -m chaos.sim --sick` simulates these faults instead")
+        return 1
+    count = max(options.minutes * 60 // options.period, 1)
+    plans = availability.draw(options.seed, count, options.only or list(ONE_NODE_FAULTS))
+    work = functools.partial(
+        availability.run,
+        seed=options.seed,
+        plans=plans,
+        tell=_tell,
+        fault_s=options.lasting,
+        period_s=options.period,
+    )
+    head = f"{count} faults of one node in three, every {options.period} s, seed {options.seed}"
+    return _run("availability", head, work, report.availability_table, options.output)
 
 
 def _possible(names: Iterable[str], kind: str = "cluster") -> list[str]:
@@ -321,6 +344,12 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
     power.add_argument("--late-checkpoints", action="store_true", help="cut in long laps")
     quiet = kinds.add_parser("calm", parents=[common, layout], help="load without faults")
     quiet.add_argument("--minutes", type=_count, default=30, help="how long (30)")
+    lost = kinds.add_parser("availability", parents=[common], help="the cost of a fault, root")
+    lost.add_argument("--minutes", type=_count, default=120, help="how long (120)")
+    period_s, fault_s = int(availability.PERIOD_S), int(availability.FAULT_S)
+    lost.add_argument("--period", type=_count, default=period_s, help="seconds (%(default)s)")
+    lost.add_argument("--lasting", type=_count, default=fault_s, help="each fault (%(default)s s)")
+    lost.add_argument("--only", nargs="+", choices=ONE_NODE_FAULTS, help="draw from these")
     long = kinds.add_parser("soak", parents=[common], help="day ends and failovers, for long")
     long.add_argument("--minutes", type=_count, default=30, help="how long (30)")
     far = kinds.add_parser("behind", parents=[common], help="a standby far behind")

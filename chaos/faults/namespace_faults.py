@@ -18,7 +18,8 @@ ANSWER_S: Final = 5.0
 FULL_S: Final = 1.0
 
 
-def _of(bent: FaultContext) -> NamespaceNetwork:
+def namespace_network(bent: FaultContext) -> NamespaceNetwork:
+    """The cluster's network. Raises TypeError unless its nodes run in namespaces."""
     if not isinstance(bent.network, NamespaceNetwork):
         raise TypeError("this fault needs network namespaces")
     return bent.network
@@ -26,16 +27,16 @@ def _of(bent: FaultContext) -> NamespaceNetwork:
 
 async def _cut_off(bent: FaultContext) -> None:
     """Neither nodes nor clients reach the primary."""
-    _of(bent).cut_off(bent.view.primary)
+    namespace_network(bent).cut_off(bent.view.primary)
 
 
 async def _lose(bent: FaultContext) -> None:
-    _of(bent).lose()
+    namespace_network(bent).lose()
     await _clients_are_served(bent, "while a tenth of the packets is lost")
 
 
 async def _narrow(bent: FaultContext) -> None:
-    _of(bent).narrow()
+    namespace_network(bent).narrow()
     await _clients_are_served(bent, "over links of 2 Mbit/s")
 
 
@@ -45,7 +46,7 @@ async def _clients_are_served(bent: FaultContext, why: str) -> None:
 
 
 async def _heal(bent: FaultContext) -> None:
-    _of(bent).heal()
+    namespace_network(bent).heal()
 
 
 async def _fill_primary(bent: FaultContext) -> None:

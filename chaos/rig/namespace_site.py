@@ -34,13 +34,21 @@ SECRETS_KEY_FILE: Final = "secrets.key"
 BALLAST: Final = "ballast"
 
 
-def in_namespaces(directory: Path, members: Sequence[str]) -> Site:
+def in_namespaces(
+    directory: Path,
+    members: Sequence[str],
+    *,
+    kinds: Sequence[tuple[str, str]] = DEMO_KINDS,
+    small_disks: bool = True,
+) -> Site:
     """Lay a cluster out in `directory`, absent or empty, with tokens for these members.
+
+    With `small_disks`, each node gets a disk of its own that a fault can fill.
 
     Raises NamespaceError, OSError.
     """
     directory = directory.resolve()
-    names = [name for name, _ in DEMO_KINDS]
+    names = [name for name, _ in kinds]
     network = NamespaceNetwork(names)
     sweep_disks()
     mounted: list[Path] = []
@@ -52,7 +60,7 @@ def in_namespaces(directory: Path, members: Sequence[str]) -> Site:
         network.close()
 
     try:
-        nodes = [_node(directory, network, name, kind) for name, kind in DEMO_KINDS]
+        nodes = [_node(directory, network, name, kind) for name, kind in kinds]
         identities = directory / PKI_DIR
         pki.init(identities, names, addresses=list(network.addresses.values()))
         tokens, text = draw_tokens(members)
@@ -60,6 +68,8 @@ def in_namespaces(directory: Path, members: Sequence[str]) -> Site:
         (directory / SECRETS_KEY_FILE).write_text(secrets.token_hex(32), "ascii")
         for node in nodes:
             node.directory.mkdir(parents=True)
+            if not small_disks:
+                continue
             with _interrupted_only_afterwards():  # a mount could otherwise end after the clean-up
                 mounted.append(node.directory)
                 _mount(node.directory)
@@ -90,7 +100,7 @@ def in_namespaces(directory: Path, members: Sequence[str]) -> Site:
         network,
         tables_of,
         network.command,
-        {node.name: node.directory for node in nodes},
+        {node.name: node.directory for node in nodes if small_disks},
         leave,
     )
 

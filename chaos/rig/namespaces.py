@@ -122,9 +122,10 @@ class NamespaceNetwork(Network):
         self.isolate(node)
         self._add("deaf", [(self._clients, node)])
 
-    def lose(self) -> None:
-        """Drop LOSS_PERCENT of all packets between nodes, at random."""
-        self._add("lossy", [(self.addresses[a], b) for a, b in permutations(self.names, 2)])
+    def lose(self, receiver: str = "") -> None:
+        """Drop LOSS_PERCENT of the packets from nodes, at random: to one node, or to all."""
+        pairs = [(a, b) for a, b in permutations(self.names, 2) if receiver in {"", b}]
+        self._add("lossy", [(self.addresses[a], b) for a, b in pairs])
 
     def narrow(self) -> None:
         """Let each node send no more than 2 Mbit/s, with a queue of 200 ms."""

@@ -107,6 +107,7 @@ class ClusterSummary:
         checked: acknowledged commands that were looked up in the log; all, unless it broke off.
         digests: of each node with a log, at the end; none if the run broke off.
         digests_replayed: by node, how many of its digests were compared with the replay's.
+        stalls_s: in an availability run, the seconds that a client lost to each fault.
     """
 
     seed: int
@@ -130,6 +131,7 @@ class ClusterSummary:
     checked: int = 0
     digests: dict[str, NodeDigest] = field(default_factory=dict)
     digests_replayed: Counter[str] = field(default_factory=Counter)
+    stalls_s: defaultdict[str, list[float]] = field(default_factory=lambda: defaultdict(list))
 
 
 class ClusterRun:
@@ -146,6 +148,7 @@ class ClusterRun:
         on_single_copy: as ClusterConfig has it.
         settle: runs in each round once the cluster is whole, before its files are read.
         engine: replays the log, as Checker takes it.
+        load_share: scales the rate of every client.
 
     Attributes:
         summary: what was done so far.
@@ -166,10 +169,12 @@ class ClusterRun:
         on_single_copy: str = "continue",
         settle: Step = nothing,
         engine: Engine | None = None,
+        load_share: float = 1.0,
     ) -> None:
         self.summary = ClusterSummary(seed)
         self._chance = random.Random(seed)
         self._tell, self._settle = tell, settle
+        self._load_share = load_share
         self.history = ClientHistory()
         self._checker = HistoryChecker(engine)
         self._checked = 0
@@ -325,7 +330,7 @@ class ClusterRun:
 
     def _pace(self, share: float) -> None:
         for load in self._loads():
-            load.pace(share)
+            load.pace(share * self._load_share)
 
     def _loads(self) -> list[LoadTrader | OuchLoad | Probe]:
         return [*self._traders.values(), *self._ouch.values(), self.probe]

@@ -8,6 +8,7 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from statistics import fmean
 from typing import Any
 
 from chaos.checks.checker import VIOLATIONS_MAX, Violation
@@ -24,6 +25,9 @@ PLANNED = ("transfer",)
 STOPPED = ("pause_primary",)
 GOALS_MS = {"kill -9": (600, 1500), "silent partition": (None, 2500), "planned switch": (None, 300)}
 """Goal of p50 and of p99 (for a planned switch: of every one)."""
+
+FIVE_NINES_S = 365.25 * 86_400 / 100_000
+"""The downtime in a year that 99.999 % allows."""
 
 
 @dataclass(slots=True)
@@ -124,6 +128,20 @@ def cluster_table(summary: ClusterSummary) -> str:
         )
     lines += [f"  {violation.invariant}: {violation.text}" for violation in summary.violations]
     return "\n".join([*lines, ""])
+
+
+def availability_table(summary: ClusterSummary) -> str:
+    """The seconds that each fault cost a client, above the table of the whole run."""
+    lines = [
+        f"{label:<28}n {len(lost)}, mean {fmean(lost):.2f} s, max {max(lost):.2f} s"
+        for label, lost in sorted(summary.stalls_s.items())
+    ]
+    every = [seconds for lost in summary.stalls_s.values() for seconds in lost]
+    if any(every):
+        mean_s = fmean(every)
+        fitting = f"{int(FIVE_NINES_S / mean_s)} faults a year fit into 99.999 %"
+        lines.append(f"{'lost per fault':<28}{mean_s:.2f} s, so {fitting}")
+    return "\n".join([*lines, cluster_table(summary)])
 
 
 def split_brain_table(summary: ClusterSummary) -> str:
