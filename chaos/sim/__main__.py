@@ -21,7 +21,7 @@ from functools import partial
 from chaos.sim.mutants import MUTANTS
 from chaos.sim.native_node import NATIVE_COMMITS
 from chaos.sim.run import Outcome, run_named
-from chaos.sim.shape import DAMAGE_SEEDS, PROMOTION_SEEDS
+from chaos.sim.shape import DAMAGE_SEEDS, PROMOTION_SEEDS, REPORT_SEEDS
 from exchange.native.loop import why_unavailable
 
 
@@ -35,6 +35,8 @@ def main(arguments: list[str] | None = None) -> int:
         first += PROMOTION_SEEDS
     elif options.damage:
         first += DAMAGE_SEEDS.start
+    elif options.reports:
+        first += REPORT_SEEDS.start
     elif options.mutant:
         first += MUTANTS[options.mutant].first_seed
     seeds = range(first, first + count)
@@ -84,6 +86,7 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
     parser.add_argument("--first", type=int, default=0, help="the first one (0)")
     parser.add_argument("--promotion", action="store_true", help="those where DR is promoted")
     parser.add_argument("--damage", action="store_true", help="those that damage stored files")
+    parser.add_argument("--reports", action="store_true", help="those that check members' reports")
     parser.add_argument("--native", action="store_true", help="most nodes use the native path")
     parser.add_argument("--seed", type=int, help="only this one")
     parser.add_argument("--mutant", choices=sorted(MUTANTS), help="with this bug put back")

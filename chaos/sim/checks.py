@@ -15,6 +15,7 @@ the run.
     I11 a damaged disk is noticed before it is used
     I12 once the faults stop the cluster is whole and takes orders again
     I16 the native log machine sends and commits what the replica would (`shadow.py`)
+    I17 a member gets every report once, whichever node leads (`reports.py`)
 """
 
 from __future__ import annotations

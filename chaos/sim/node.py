@@ -16,7 +16,7 @@ from chaos.sim.shape import RunShape
 from chaos.sim.venue import SimMarket
 from chaos.sim.world import MS, World
 from exchange.engine.port import Engine
-from exchange.model.batches.batch import Outcome
+from exchange.model.batches.batch import EventBatch, Outcome
 from exchange.sequencer.sequencer import Draft
 from replication.identity import DATA, ClusterPlan, ReplicaIdentity
 from replication.log_view import PRIMARY
@@ -50,6 +50,8 @@ class SimNode:
         is_promoted: a DR node that leads by a register of its own.
         is_held: no process starts: its site is lost, or its directory is of an old generation.
         on_promoted: told the first register value of the generation that this node began.
+        on_engine: called with a new engine in place, after a start or a peer's snapshot.
+        on_batch: given the events of each applied entry.
     """
 
     def __init__(
@@ -76,6 +78,8 @@ class SimNode:
         self.is_promoted = False
         self.is_held = False
         self.on_promoted: Callable[[RegisterValue], None] = lambda _value: None
+        self.on_engine: Callable[[], None] = lambda: None
+        self.on_batch: Callable[[EventBatch], None] = lambda _batch: None
         self.disk = SimDisk(world, name, shape.plan.rank(name) + 1)
         self.is_hasty = shape.buggify
         self.syncs = True
@@ -145,6 +149,7 @@ class SimNode:
         if snapshot is not None:
             engine.restore(snapshot.payload)
             self._offer(snapshot)
+        self.on_engine()
         self._world.note(f"{self.name} starts {disk.last_index} {committed}")
         self._input(self.replica.on_tick(self.now()))
         self._perform(e.Committed(min(committed, disk.last_index)))
@@ -414,6 +419,7 @@ class SimNode:
             self.checks.installed(self.name, effect.log_index, engine.events_digest())
             self.venue = SimMarket(engine, self.name)
             self._commit_to = effect.log_index
+            self.on_engine()
             self._offer(snapshot)
             return replica.on_installed(self.now(), effect.log_index, effect.chain_digest)
 
@@ -437,6 +443,7 @@ class SimNode:
                 self.end(power=False, why="met a damaged record")
                 return
             applied = self.venue.apply(index, entry)
+            self.on_batch(applied.batch)
             digest = self.venue.engine.events_digest()
             chain = self.disk.chain_digest(index)
             self.checks.applied(self.name, index, chain, entry, digest)

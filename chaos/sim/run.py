@@ -21,6 +21,7 @@ from chaos.sim.node import SimNode
 from chaos.sim.promotion import Promotion
 from chaos.sim.reconfiguration import Reconfiguration
 from chaos.sim.register_model import RegisterModel
+from chaos.sim.reports import ReportCheck
 from chaos.sim.venue import MEMBERS
 from chaos.sim.world import SECOND, World
 from exchange.engine.reference.engine import ReferenceEngine
@@ -119,6 +120,10 @@ class Simulation:
                 self.register.voters[plan.name] = node
         asked = [n for n in self.nodes.values() if n.kind == DATA or has_promotion]
         self.clients = [Client(world, m, asked, bursts=native) for m in range(1, MEMBERS + 1)]
+        self._of_reports: Counter[str] = Counter()
+        self._reports = None
+        if seed in shapes.REPORT_SEEDS:
+            self._reports = ReportCheck(world, self.nodes, self._of_reports)
         self.nemesis = Nemesis(
             world,
             self.shape,
@@ -126,7 +131,7 @@ class Simulation:
             network=self.network,
             register=self.register,
             checks=self.checks,
-            favourite=mutant.provoked_by,
+            favourite=mutant.provoked_by or ("wiped disk" if self._reports else ""),
         )
         self.healed_ns = -1
         self.story: Promotion | None = None
@@ -211,6 +216,8 @@ class Simulation:
         self._takes_orders()
         self._misses_no_link()
         self._same_everywhere()
+        if self._reports is not None:
+            self._reports.finish(self._final_log())
         if damage is not None and world.odds(20):
             damage.destroy_an_entry()
 
@@ -236,6 +243,7 @@ class Simulation:
             frames=self.network.frames,
         )
         figures.update(self._under_grants)
+        figures.update(self._of_reports)
         seed, trace = self.world.seed, self.world.trace()
         return Outcome(seed, violation, trace, self.nemesis.injected, figures, self.healed_ns)
 

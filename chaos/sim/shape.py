@@ -17,6 +17,9 @@ RECONFIGURATION_SEEDS = range(90_000_000, PROMOTION_SEEDS)
 DAMAGE_SEEDS = range(70_000_000, 80_000_000)
 """These seeds damage the stored files (`damage.py`)."""
 
+REPORT_SEEDS = range(40_000_000, 50_000_000)
+"""These seeds rebuild many nodes, and check the members' reports (`reports.py`)."""
+
 
 class RunShape(NamedTuple):
     """The nodes, settings and fault rate that a seed selects for the replication simulator.
@@ -43,17 +46,19 @@ class RunShape(NamedTuple):
 
 def draw(world: World, *, needs_dr: bool = False) -> RunShape:
     """The shape of a seed; with a DR node where its story needs one."""
-    names = ["a", "b", "c"] if world.odds(25) else ["a", "b"]
+    has_reports = world.seed in REPORT_SEEDS
+    names = ["a", "b", "c"] if world.odds(70 if has_reports else 25) else ["a", "b"]
     nodes = [PeerPlan(name, DATA) for name in names]
     if world.odds(70) or needs_dr:
         nodes.append(PeerPlan("d", DR))
     if world.seed in RECONFIGURATION_SEEDS:
         nodes += [PeerPlan("e", DR), PeerPlan("r", REPLICA)]
     mode = world.rng.choice(("continue", "continue", "continue", "spare", "pause"))
+    fault_ms = (350, 1_500) if has_reports or world.seed in DAMAGE_SEEDS else (200, 350, 600)
     return RunShape(
         plan=ClusterPlan(tuple(nodes), mode),
-        snapshot_every=world.rng.choice((25, 40, 1_000)),
+        snapshot_every=world.rng.choice((25, 40) if has_reports else (25, 40, 1_000)),
         serves_by_lease=world.odds(50),
         buggify=world.odds(50),
-        fault_ms=world.rng.choice((350, 1_500) if world.seed in DAMAGE_SEEDS else (200, 350, 600)),
+        fault_ms=world.rng.choice(fault_ms),
     )
