@@ -73,6 +73,18 @@ def check_batch(batch: EventBatchRecord) -> None:
             raise ValueError(f"index value: {len(value)} bytes exceed {INDEX_VALUE_BYTES_MAX}")
 
 
+def check_older(batches: Sequence[EventBatchRecord], first_seq: int) -> None:
+    """Raise ValueError unless the batches are consecutive and end before `first_seq` (0 = any)."""
+    if not batches:
+        raise ValueError("there is no event batch to prepend")
+    next_seq = first_seq or batches[-1].last_seq + 1
+    for batch in reversed(batches):
+        check_batch(batch)
+        if batch.last_seq + 1 != next_seq:
+            raise ValueError(f"event batch up to seq {batch.last_seq} where {next_seq} is next")
+        next_seq = batch.first_seq
+
+
 def check_scan(prefix: bytes, start: bytes | None, limit: int) -> None:
     """Raise ValueError when the arguments of an index scan do not fit each other."""
     if limit < 1:

@@ -21,6 +21,7 @@ from storage.errors import CorruptionError, EntryNotFoundError
 from storage.event_layout import (
     EventBatchRecord,
     check_batch,
+    check_older,
     check_scan,
     decode_batch,
     decode_index,
@@ -109,6 +110,49 @@ class LmdbEventStore:
                 txn.put(name, record, db=self._index)
         self._first_seq, self._last_seq = first, last
 
+    def prepend(self, batches: Sequence[EventBatchRecord]) -> None:
+        """Add the batches that come just before `first_seq`, in one transaction; durable on return.
+
+        An index record that exists stays, because a later batch wrote it.
+
+        Raises:
+            ValueError: there is a gap, or a field is out of bounds; nothing is written.
+            CorruptionError: a page is damaged; nothing is written.
+            DiskFaultError: the commit failed; the process must stop.
+        """
+        check_older(batches, self._first_seq)
+        index = self._index_records(batches)
+        with self._env.write(KeyRange(DATABASE, last=u64_key(self._first_seq))) as txn:
+            for batch in paced(batches):
+                key = u64_key(batch.first_seq)
+                record = self._env.records.seal(DATABASE, key, *encode_batch(batch))
+                txn.put(key, record, db=self._db)
+            for name, record in paced(index):
+                txn.put(name, record, overwrite=False, db=self._index)
+        self._first_seq = batches[0].first_seq
+        self._last_seq = self._last_seq or batches[-1].last_seq
+
+    def read_before(self, seq: int, max_bytes: int) -> list[EventBatchRecord]:
+        """Return batches in order, ending with the one that contains `seq - 1`, without index.
+
+        It goes back until the payloads reach `max_bytes`, or to the first batch.
+
+        Raises:
+            EntryNotFoundError: `seq - 1` is not stored.
+            CorruptionError: a batch is damaged or missing.
+        """
+        found: list[EventBatchRecord] = []
+        size = 0
+        first = self._first_seq
+        if not 0 < first < seq <= self._last_seq + 1:
+            raise self._not_found(seq - 1)
+        with self._env.read() as txn:
+            while not found or (size < max_bytes and seq > first):
+                found.append(next(self._batches(txn, seq - 1)))
+                size += len(found[-1].payload)
+                seq = found[-1].first_seq
+        return found[::-1]
+
     def read_from(self, seq: int, max_bytes: int) -> list[EventBatchRecord]:
         """Return batches in order, beginning with the one that contains `seq`, without index.
 
@@ -192,7 +236,7 @@ class LmdbEventStore:
     def clear(self) -> None:
         """Drop everything; the next batch may have any first_seq. Durable on return.
 
-        Used when a node installs a snapshot beyond the stored events; history then starts there.
+        Used when a node installs a snapshot beyond the stored events; `prepend` restores them.
         """
         with self._env.write(KeyRange(DATABASE), KeyRange(INDEX_DATABASE)) as txn:
             txn.drop(self._db, delete=False)

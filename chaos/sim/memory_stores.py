@@ -11,7 +11,7 @@ from itertools import islice
 from sortedcontainers import SortedDict
 
 from storage.errors import CorruptionError, EntryNotFoundError
-from storage.event_layout import EventBatchRecord, check_batch, check_scan
+from storage.event_layout import EventBatchRecord, check_batch, check_older, check_scan
 from storage.events import REPLAY_ACTION
 from storage.format import payload_digest
 from storage.meta import encode_key, encode_values
@@ -181,6 +181,28 @@ class MemoryEventStore:
                 self._batches.append(batch)
                 for key, value in batch.index:
                     self._index[key] = (batch.first_seq, value)
+
+    def prepend(self, batches: Sequence[EventBatchRecord]) -> None:
+        """Add the batches that come just before the first one, all or none. Raises ValueError."""
+        with self._lock:
+            check_older(batches, self.first_seq)
+            self._batches[:0] = batches
+            for batch in reversed(batches):
+                for key, value in reversed(batch.index):
+                    self._index.setdefault(key, (batch.first_seq, value))
+
+    def read_before(self, seq: int, max_bytes: int) -> list[EventBatchRecord]:
+        """Return batches up to the one that contains `seq - 1`. Raises EntryNotFoundError."""
+        with self._lock:
+            first, last = self.first_seq, self.last_seq
+            if not 0 < first < seq <= last + 1:
+                raise EntryNotFoundError("event seq", seq - 1, first=first, last=last)
+            end = bisect_right(self._batches, seq - 1, key=lambda batch: batch.first_seq)
+            start, size = end - 1, len(self._batches[end - 1].payload)
+            while start and size < max_bytes:
+                start -= 1
+                size += len(self._batches[start].payload)
+            return [_bare(batch) for batch in self._batches[start:end]]
 
     def read_from(self, seq: int, max_bytes: int) -> list[EventBatchRecord]:
         """Return batches from the one that contains `seq`. Raises EntryNotFoundError."""

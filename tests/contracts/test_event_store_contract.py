@@ -172,3 +172,36 @@ def test_a_cleared_store_begins_anywhere(store: Store) -> None:
     store.append([batch(100, 101, b"k3")])
     assert (store.first_seq, store.last_seq) == (100, 101)
     assert [key for key, _ in store.scan_index(b"", limit=10)] == [b"k3"]
+
+
+def test_older_batches_are_prepended_and_newer_index_records_stay(store: Store) -> None:
+    store.prepend([batch(8, 9, b"k")])
+    store.append([batch(10, 10)])
+    store.prepend([batch(1, 3, b"j", b"k"), batch(4, 7, b"j")])
+
+    assert (store.first_seq, store.last_seq) == (1, 10)
+    assert store.read_from(1, 10**6) == [bare(1, 3), bare(4, 7), bare(8, 9), bare(10, 10)]
+    assert store.scan_index(b"", limit=10) == [(b"j", b"j of 4"), (b"k", b"k of 8")]
+    store.delete_before(8)
+    assert store.scan_index(b"", limit=10) == [(b"k", b"k of 8")]
+
+
+@pytest.mark.parametrize("spans", [[], [(1, 6)], [(1, 8)], [(1, 2), (4, 7)]])
+def test_a_prepend_with_a_gap_or_an_overlap_is_refused_whole(
+    store: Store, spans: list[tuple[int, int]]
+) -> None:
+    store.append([batch(8, 9)])
+    with pytest.raises(ValueError, match="event batch"):
+        store.prepend([batch(*span, b"k") for span in spans])
+    assert (store.first_seq, store.scan_index(b"", limit=10)) == (8, [])
+
+
+def test_batches_are_read_back_from_a_sequence(store: Store) -> None:
+    store.append([batch(2, 3), batch(4, 4), batch(5, 9)])
+
+    assert store.read_before(10, 10**6) == [bare(2, 3), bare(4, 4), bare(5, 9)]
+    assert store.read_before(10, len(b"events 5") + 1) == [bare(4, 4), bare(5, 9)]
+    assert store.read_before(5, 0) == [bare(4, 4)]
+    for seq in (2, 11):
+        with pytest.raises(EntryNotFoundError):
+            store.read_before(seq, 1)

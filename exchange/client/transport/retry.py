@@ -5,7 +5,7 @@ Only reads and commands with an idempotency key are retried (R10), and never inv
 | status                                     | repeated | then may have taken effect |
 |--------------------------------------------|----------|----------------------------|
 | UNAVAILABLE STOPPING, NOT_LEADER, JOINING, |          |                            |
-|   SHARD_UNAVAILABLE,                       |          |                            |
+|   SHARD_UNAVAILABLE, EVENTS_BEING_COPIED,  |          |                            |
 |   NODE_FENCED, NO_LEASE, SINGLE_COPY_PAUSED | yes      | no: it was not admitted    |
 | RESOURCE_EXHAUSTED                         | yes      | no: it was not admitted    |
 | UNAVAILABLE, DEADLINE_EXCEEDED, CANCELLED  | yes      | yes                        |
@@ -50,6 +50,7 @@ NOT_ADMITTED_REASONS = frozenset(
         "RATE_EXCEEDED",
         "TOO_MANY_CALLS",
         "EVENT_INDEX_BEHIND",
+        "EVENTS_BEING_COPIED",
         "NOT_LEADER",
         "JOINING",
         "NODE_FENCED",

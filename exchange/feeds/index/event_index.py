@@ -17,7 +17,7 @@ from functools import partial
 from typing import NamedTuple
 
 from exchange.cancellation import cancel_until_done
-from exchange.errors import Overloaded
+from exchange.errors import NotServing, Overloaded
 from exchange.feeds.index import index_groups
 from exchange.feeds.index.index_keys import (
     KEY,
@@ -120,6 +120,7 @@ class EventIndex[R: BatchRecord]:
         unreadable_forks: why others are missing from `forks`, by `first_seq`. `Projections`
             replaces both together.
         groups_keys: whether keys may share a record (`index_groups.py`).
+        expect: given `first_seq`, returns the oldest event that is being copied from a peer.
     """
 
     def __init__(
@@ -144,11 +145,18 @@ class EventIndex[R: BatchRecord]:
         self.forks: list[Fork] = []
         self.unreadable_forks: dict[int, str] = {}
         self.groups_keys = False
+        self.expect: Callable[[int], int] = lambda first_seq: first_seq
 
     @property
     def first_seq(self) -> int:
         """Oldest event that can still be read."""
         return self._store.first_seq or self._begins_at
+
+    @property
+    def expected_first_seq(self) -> int:
+        """Oldest event that can be read now, or once it has been copied from a peer."""
+        first_seq = self.first_seq
+        return min(first_seq, self.expect(first_seq))
 
     @property
     def fork_starts(self) -> list[int]:
@@ -172,8 +180,18 @@ class EventIndex[R: BatchRecord]:
         """Refuse a stream that starts at a lost, pruned or future event; 0 = from now."""
         if seq:
             self.refuse_lost(seq - 1)
+            self.refuse_while_copying(seq)
             if not self.first_seq <= seq <= self.last_seq + 1:
-                raise HistoryGone(seq, self.first_seq, self.last_seq)
+                raise HistoryGone(seq, self.expected_first_seq, self.last_seq)
+
+    def refuse_while_copying(self, seq: int) -> None:
+        """Ask a reader to retry if its first event is still being copied from a peer."""
+        if self.expected_first_seq <= seq < self.first_seq:
+            raise NotServing(
+                "EVENTS_BEING_COPIED",
+                f"this node is copying the events before {self.first_seq} from its peers, and "
+                f"seq {seq} is needed; try again shortly, from the same position",
+            )
 
     def begin_at(self, next_seq: int) -> None:
         """Start at `next_seq`, because a snapshot stands for the log before it.
@@ -273,6 +291,29 @@ class EventIndex[R: BatchRecord]:
         self._append(batches)
         self.last_seq = max(self.last_seq, self._store.last_seq)
 
+    async def add_older(self, payloads: Sequence[bytes], listings: dict[int, int]) -> None:
+        """Run `prepend` on the storage thread."""
+        loop = asyncio.get_running_loop()
+        await loop.run_in_executor(self._writer, self.prepend, payloads, listings)
+
+    def prepend(self, payloads: Sequence[bytes], listings: dict[int, int]) -> None:
+        """Index and write a peer's stored batches that end just before `first_seq`.
+
+        Args:
+            listings: that peer's `perpetual_keys.stored_listings`.
+
+        Raises:
+            ValueError: they are no batches, or not those; nothing is written.
+        """
+        batches = [EventBatch(unpack(payload)) for payload in paced(payloads)]
+        if not batches or batches[-1].head.last_seq + 1 != self.first_seq:
+            raise ValueError(f"the batches do not end just before seq {self.first_seq}")
+        transaction = [
+            _BatchToStore(batch, batch.previous_seq + 1, payload)
+            for batch, payload in zip(batches, payloads, strict=True)
+        ]
+        self._store.prepend(self._records(transaction, self.perpetuals.with_listings(listings)))
+
     def _append(self, batches: list[EventBatch]) -> None:
         """Write batches to the store, in transactions of about WRITE_BYTES."""
         transaction: list[_BatchToStore] = []
@@ -287,20 +328,18 @@ class EventIndex[R: BatchRecord]:
             transaction.append(_BatchToStore(batch, first_seq, payload))
             size += len(payload)
             if size >= WRITE_BYTES:
-                self._store.append(self._records(transaction))
+                self._store.append(self._records(transaction, self.perpetuals))
                 transaction = []
                 size = 0
-        self._store.append(self._records(transaction))
+        self._store.append(self._records(transaction, self.perpetuals))
 
-    def _records(self, transaction: list[_BatchToStore]) -> list[R]:
+    def _records(self, transaction: list[_BatchToStore], perpetuals: PerpetualKeys) -> list[R]:
         """The store's record of each batch, with the index keys that it owns."""
         group_bytes = index_groups.GROUP_BYTES if self.groups_keys else 0
         batches = [item.batch for item in transaction]
         index_records = index_groups.grouped(batches, group_bytes)
-        if self.perpetuals.listed_at:
-            index_records += index_groups.grouped_plain(
-                paced(batches), group_bytes, self.perpetuals.of
-            )
+        if perpetuals.listed_at:
+            index_records += index_groups.grouped_plain(paced(batches), group_bytes, perpetuals.of)
         last_place = len(batches) - 1
         for last_order_id, accounts in runs_of(batches):
             index_records.append((last_place, KEY.pack(b"C", 0, last_order_id), accounts))

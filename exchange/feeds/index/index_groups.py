@@ -17,7 +17,6 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import islice
 from typing import Any
 
 import msgspec
@@ -106,8 +105,13 @@ def scan(store: EventStore[Any], first: bytes, limit: int, *, reverse: bool) -> 
     """The stored keys of one kind and owner from `first` on: at least the nearest `limit`."""
     prefix = first[:KEY_OWNER_BYTES]
     values_by_key = dict(store.scan_index(prefix, start=first, limit=limit, reverse=reverse))
-    values_by_key.update(islice(_grouped_keys(store, first, reverse=reverse), limit))
-    return values_by_key
+    # Two groups can share keys, if batches were pruned and then copied from a peer.
+    in_groups: dict[bytes, bytes] = {}
+    for key, value in _grouped_keys(store, first, reverse=reverse):
+        in_groups[key] = value
+        if len(in_groups) == limit:
+            break
+    return values_by_key | in_groups
 
 
 def _grouped_keys(

@@ -47,6 +47,7 @@ class PerpetualHistory:
         self, instrument_id: int, span: PeriodQuery
     ) -> tuple[list[tuple[int, FundingRow]], int]:
         """The fundings of a perpetual, each with its time."""
+        first_seq = self._history.first_seq
         first_ns = span.end_ns if span.newest_first else span.start_ns
         stored_rows = islice(self._walk(keys.FUNDING, instrument_id, first_ns, span), span.size)
         rows = [
@@ -57,14 +58,14 @@ class PerpetualHistory:
         after = 0
         if len(rows) == span.size:
             after, _ = rows[-1]
-        self._refuse_gap(instrument_id, span, after)
+        self._refuse_gap(instrument_id, span, after, first_seq)
         return rows, after
 
     async def income(
         self, account_id: int, instrument_id: int, kind: int, span: PeriodQuery
     ) -> tuple[list[tuple[int, Income]], int]:
         """An account's income, each row with its seq; a filter of 0 lets all through."""
-        after = 0
+        after, first_seq = 0, self._history.first_seq
 
         def matching() -> Iterator[tuple[int, Income] | None]:
             nonlocal after
@@ -89,7 +90,7 @@ class PerpetualHistory:
                     return
 
         rows = await self._scheduler.read(matching())
-        self._refuse_gap(instrument_id, span, after)
+        self._refuse_gap(instrument_id, span, after, first_seq)
         return rows, after
 
     def _first(self, letter: bytes, account_id: int, span: PeriodQuery) -> int:
@@ -127,18 +128,20 @@ class PerpetualHistory:
             last_number, _ = rows[-1]
             number = last_number + step
 
-    def _refuse_gap(self, instrument_id: int, span: PeriodQuery, after: int) -> None:
+    def _refuse_gap(self, instrument_id: int, span: PeriodQuery, after: int, began: int) -> None:
         """Refuse a page whose period reaches into pruned events.
 
-        This is checked after reading, since events may be pruned meanwhile.
+        This is checked after reading, since events may be pruned meanwhile. `began` is the first
+        event from before the reading, since older ones may be copied from a peer meanwhile.
         """
         history = self._history
-        if history.first_seq == 1 or (span.newest_first and after):
+        first_seq = max(began, history.first_seq)
+        if first_seq == 1 or (span.newest_first and after):
             return
         perpetual_ids = [instrument_id] if instrument_id else history.perpetuals.listed_at
-        if all(history.scan(keys.LISTING, perpetual_id, 0, 1) for perpetual_id in perpetual_ids):
+        if all(history.scan(keys.LISTING, one, first_seq, 1) for one in perpetual_ids):
             return  # The index reaches back to their listing, so nothing of theirs is pruned.
-        oldest = history.batches_from(history.first_seq, 1)
+        oldest = history.batches_from(first_seq, 1)
         since_ns = oldest[0].head.ts_ns + 1 if oldest else TIMESTAMP_MAX_NS
         if span.start_ns < since_ns:
             raise ClientFault(

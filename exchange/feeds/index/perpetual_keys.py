@@ -14,10 +14,11 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from exchange.engine.port import Engine
 from exchange.feeds.index.index_keys import KEY, accounts_of
+from exchange.feeds.index.ports import EventStore
 from exchange.model.batches import event_columns
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.event_scan import kinds_of
@@ -75,6 +76,12 @@ def numbers_of(value: bytes) -> Iterator[int]:
     return map(int, value.split())
 
 
+def stored_listings(store: EventStore[Any]) -> dict[int, int]:
+    """By instrument id, the stored event that made it a perpetual. Such keys are never grouped."""
+    keys = (KEY.unpack(key) for key, _ in store.scan_index(LISTING, limit=1 << 32))
+    return {instrument_id: seq for _, instrument_id, seq in keys}
+
+
 def _value(row: Iterable[int]) -> bytes:
     return b" ".join(b"%d" % number for number in row)
 
@@ -97,6 +104,12 @@ class PerpetualKeys:
             listed = view.instrument
             if listed.asset_class == AssetClass.FUTURE and engine.perpetual(listed.instrument_id):
                 self.listed_at.setdefault(listed.instrument_id, 0)
+
+    def with_listings(self, listings: dict[int, int]) -> PerpetualKeys:
+        """A copy for batches from before the snapshot, given a peer's `stored_listings`."""
+        keys = PerpetualKeys()
+        keys.listed_at = self.listed_at | listings
+        return keys
 
     def note(self, batch: EventBatch) -> None:
         """Add the perpetuals that a batch lists. Call it before `of` for that batch."""
@@ -123,7 +136,9 @@ class PerpetualKeys:
         kinds = _WITH_TRADES if has_trades else _WITHOUT_TRADES
         for seq, command_no, event in batch.of_kinds(kinds):
             match event:
-                case PerpetualChanged(terms=terms) if self.listed_at[terms.instrument_id] == seq:
+                case PerpetualChanged(terms=terms) if (
+                    self.listed_at.get(terms.instrument_id) == seq
+                ):
                     keys.append((KEY.pack(LISTING, terms.instrument_id, seq), b""))
                 case FundingFixed():
                     key = KEY.pack(FUNDING, event.instrument_id, event.funding_ts_ns)

@@ -46,6 +46,9 @@ class EventStore[R: BatchRecord](Protocol):
         from the run before, and an error is raised.
         """
 
+    def prepend(self, batches: Sequence[R], /) -> None:
+        """Store the batches just before the first one. Existing index entries stay."""
+
     def read_from(self, seq: int, max_bytes: int, /) -> Sequence[R]:
         """Batches from the one that holds `seq` on, about `max_bytes`; at least one."""
 
