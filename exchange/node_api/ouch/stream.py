@@ -67,7 +67,8 @@ class OuchSessionRecord(msgspec.Struct, omit_defaults=True):
 class SequencedStream:
     """An OUCH login's position in its sequenced messages, which it replays from the events.
 
-    It raises ClientFault if the login names a position that is gone.
+    It raises ClientFault if the login names a position that is gone, and NotServing while this node
+    is still copying the events from there.
 
     Attributes:
         number: of the next message.
@@ -89,7 +90,8 @@ class SequencedStream:
         found = (
             core.directory.records.decoded_or(NAMESPACE, self._key, OuchSessionRecord, gone) or gone
         )
-        kept = found.checkpoints = [one for one in found.checkpoints if one[1] >= core.first_seq]
+        first_seq = core.feeds.history.expected_first_seq
+        kept = found.checkpoints = [one for one in found.checkpoints if one[1] >= first_seq]
         resumes = bool(login.session) or login.sequence > 1
         history = max(core.feeds.history.fork_starts, default=0)
         goes_on = bool(kept) and found.history == history
@@ -114,6 +116,7 @@ class SequencedStream:
         self.session = found
         before = [one for one in found.checkpoints if not 0 < login.sequence < one[0]]
         self.number, self._seq = max(before, default=found.checkpoints[0])
+        core.feeds.history.refuse_while_copying(self._seq)
 
     async def replay(self) -> AsyncGenerator[list[bytes]]:
         """Pages of packets that end just below `number`, up to the present. Raises HistoryGone."""
