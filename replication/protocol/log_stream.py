@@ -216,7 +216,8 @@ class LogStream:
     def _sync_at(self, peer: FollowerProgress, common: int) -> None:
         """Start a sync after the common prefix, or offer a snapshot if that is needed or faster."""
         state = self._state
-        if self._is_snapshot_faster(common):
+        # A snapshot discards the follower's events, which this node may have yet to copy.
+        if peer.name not in state.longer_histories and self._is_snapshot_faster(common):
             self._offer_snapshot(peer, common)
             return
         digest = state.tail.digest(common)

@@ -326,11 +326,21 @@ class Fetched(Message, frozen=True, tag=21):
     boot_id: int
 
 
+class LongerHistories(Message, frozen=True, tag=22):
+    """Replication message: a data node names the peers that have older events which it lacks.
+
+    It is sent when they change. On a new link there are none.
+    """
+
+    names: tuple[str, ...]
+
+
 SINCE_RELEASE: Final[dict[type[Message], tuple[int, int]]] = {
     Health: (0, 5),
     MayRestart: (0, 5),
     Fetch: (0, 5),
     Fetched: (0, 5),
+    LongerHistories: (0, 6),
 }
 """Earlier releases close the link on these messages, so ask `NodeState.understands` first."""
 
@@ -354,6 +364,7 @@ Body = (
     | MayRestart
     | Fetch
     | Fetched
+    | LongerHistories
 )
 
 FROM_PRIMARY = (

@@ -221,3 +221,12 @@ def test_a_missing_chunk_raises_an_alarm_unless_a_newer_snapshot_exists():
     ack(stream, peer, 7)
     stream.on_chunk_read(peer, ReadChunk("b", 1, 7, 0), b"late")
     assert sent(state) == []
+
+
+def test_a_follower_whose_events_are_still_to_be_copied_gets_entries_however_many():
+    state, stream, peer = begin(2, snapshot=8, gap=1)
+    assert offered_from(state) == [2]
+    state.out.clear()
+    state.longer_histories = ("b",)
+    stream.begin(peer, peer.hello)
+    assert [type(body) for _, body in sent(state)] == [m.Sync]

@@ -34,6 +34,7 @@ BODIES: list[m.Body] = [
     m.TransferRefused("no"),
     m.Health(1, 2, True, False, True, 0),
     m.MayRestart(),
+    m.LongerHistories(("a", "c")),
 ]
 
 
