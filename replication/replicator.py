@@ -297,6 +297,10 @@ class Replicator(GuardedReplica):
         """Report this node's measurements (rules 16 and 17). Never blocks: a tick takes them."""
         self._vitals.append(vitals)
 
+    def set_longer_histories(self, peers: Sequence[str]) -> None:
+        """Name the peers that may have older events than this node. Never blocks."""
+        self._replica.set_longer_histories(peers)
+
     def ask_restart(self, *, is_needed: bool) -> bool:
         """Make or withdraw a request to restart for a repair; return whether to restart now."""
         self._step(partial(self._replica.ask_restart, is_needed=is_needed))

@@ -11,6 +11,7 @@ from enum import IntEnum
 from typing import Final, Protocol
 
 from replication.identity import DATA
+from replication.protocol import history_rank
 from replication.protocol.health import HealthMonitor, is_much_slower
 from replication.protocol.messages import Health, TransferOffer
 from replication.protocol.node_state import NodeState
@@ -238,10 +239,10 @@ class HandOverPolicy:
         if ahead and not self._primary.is_stepping_aside:
             self._primary.is_stepping_aside = True
             state.alarm("DISK_STALLED", "the log was not flushed in time; stepping aside")
-            for name in ahead:
+            for name in history_rank.longest(state, ahead):
                 state.send(name, TransferOffer(tail.last_index, tail.last_digest, keeps_me=False))
 
     def _next_in_rotation(self, names: list[str]) -> str:
         """Rotate among the candidates, so that one that keeps refusing does not block another."""
         self._rotation += 1
-        return names[self._rotation % len(names)]
+        return history_rank.choose(self._state, names, self._rotation)

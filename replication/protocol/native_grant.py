@@ -154,7 +154,7 @@ class GrantManager:
     def is_routine(self, peer: str, envelope: m.Envelope) -> bool:
         """Whether the replica can handle a message while the grant goes on."""
         routine_types = _FROM_GRANTED if peer in self._granted_sync_ids else _FROM_UNCOUNTED
-        if type(envelope.body) not in routine_types:
+        if type(envelope.body) not in (*routine_types, m.LongerHistories):
             return False
         sent_under = (envelope.cluster, envelope.generation, envelope.epoch, envelope.primary)
         return sent_under == self._authority()

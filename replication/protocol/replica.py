@@ -12,11 +12,12 @@ Every input takes `now_ns`, a monotonic time, and returns the effects it causes,
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 import msgspec
 
 from replication.identity import ARBITER, ClusterPlan, ReplicaIdentity, newest_rules
+from replication.protocol import history_rank
 from replication.protocol import messages as m
 from replication.protocol.digest_comparison import DIGEST_EVERY, DigestComparer
 from replication.protocol.disaster_recovery import LossBound, loss_bound, promote, why_not_promoted
@@ -377,6 +378,10 @@ class Replica:
         """Greet with this rules version from now on, and refuse peers that cannot run it."""
         self._state.me = msgspec.structs.replace(self._state.me, engine_version=version)
 
+    def set_longer_histories(self, peers: Sequence[str]) -> None:
+        """Name the peers that may have older events than this node. It needs no lock."""
+        self._state.longer_histories = tuple(sorted(peers))
+
     def peer_rules(self) -> dict[str, int]:
         """Newest rules version of each unfenced peer that keeps the log; 0 = not connected."""
         state = self._state
@@ -435,6 +440,7 @@ class Replica:
         if retry is not None:
             state.out.append(retry)
         roles.check_handshakes()
+        history_rank.announce(state)
         if roles.primary is not None and roles.membership is not None:
             roles.primary.on_tick(write_waits=write_waits)
             is_switching = bool(roles.requests.transfer_to)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from replication.identity import DR, PROMOTED, REPLICA
 from replication.log_view import FENCED, JOINING, PRIMARY, STANDBY, STOPPED
+from replication.protocol import history_rank
 from replication.protocol import messages as m
 from replication.protocol.digest_comparison import DigestComparer
 from replication.protocol.disaster_recovery import PROMOTION_EPOCHS, LagMeter
@@ -91,6 +92,8 @@ class RoleDispatcher:
                     self._on_primary_message(body)
             elif isinstance(body, (m.Fetch, m.Fetched)):
                 self._on_recovery_message(peer, body)
+            elif type(body) is m.LongerHistories:
+                history_rank.on_announcement(state, peer, body)
             elif (
                 self.primary is not None
                 and envelope.epoch == state.epoch

@@ -20,6 +20,7 @@ from __future__ import annotations
 from replication.identity import DATA, PROMOTED
 from replication.protocol.disaster_recovery import LOSS_EPOCHS
 from replication.protocol.follower import Follower
+from replication.protocol.history_rank import takeover_delay_ns
 from replication.protocol.log_recovery import LogRecovery
 from replication.protocol.messages import TransferOffer, TransferRefused
 from replication.protocol.no_primary_alarm import NO_PRIMARY_AFTER_NS, why_nobody_leads
@@ -263,7 +264,7 @@ class Takeover:
         if self._has_seen_no_primary:
             due_ns = max(due_ns, self._started_ns + timing.boot_grace)
         position = 1 + state.plan.rank(state.me.name)
-        return due_ns + position * timing.stagger
+        return due_ns + position * timing.stagger + takeover_delay_ns(state)
 
     def _has_longest_log(self) -> bool | None:
         """Whether this node has the longest in-sync log; None until all members have reported.
