@@ -27,6 +27,7 @@ from storage.data_directory import LOG_DATABASES, DataDirectory, archive_path, e
 from storage.durable import PARTIAL
 from storage.env import open_environment
 from storage.errors import CorruptionError, DiskFaultError, EntryNotFoundError, StorageError
+from storage.event_floor import EventFloor
 from storage.format import encode_log_record, next_chain_digest
 from storage.journal import LmdbJournal
 from storage.log_table import LogTable
@@ -191,8 +192,10 @@ def prune(data: DataDirectory, before: int) -> Iterator[int]:
     For offline use only. Yields the first remaining index after each segment. On CorruptionError or
     DiskFaultError, completed segments stay pruned.
     """
+    floor = EventFloor(data.meta)
     for stop in archive_log(data, before):
-        data.events.delete_before(data.events.first_seq_from(stop))
+        floor.raise_to(seq := data.events.first_seq_from(stop))
+        data.events.delete_before(seq)
         yield stop
 
 

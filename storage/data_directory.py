@@ -191,9 +191,13 @@ class DataDirectory:
 
     def log_bytes(self) -> int:
         """Return the bytes used by the log, its events and the event index."""
-        log_env, index_env = self._envs
-        derived = map(index_env.used_bytes, (events.DATABASE, events.INDEX_DATABASE))
-        return log_env.used_bytes(log_table.DATABASE) + sum(derived)
+        log_env, _ = self._envs
+        return log_env.used_bytes(log_table.DATABASE) + self.event_bytes()
+
+    def event_bytes(self) -> int:
+        """Return the bytes used by the events and their index."""
+        _, index_env = self._envs
+        return sum(map(index_env.used_bytes, (events.DATABASE, events.INDEX_DATABASE)))
 
     def give_back(self) -> None:
         """Return free pages to the file system, skipping environments with active readers.

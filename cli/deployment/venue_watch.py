@@ -11,7 +11,7 @@ from typing import Any
 from cli.deployment.deployment_file import DATABASE_HOSTS
 from cli.deployment.remote_host import RemoteHost
 from cli.framework.connection import ConnectionSettings
-from cli.inspection.cluster_view import ask_all
+from cli.inspection.cluster_view import ask_all, short_histories
 from cli.local.cluster_files import PKI_DIR
 from exchange.api.v1.runtime_service_pb2 import ServiceStatus
 from exchange.client import ClientError
@@ -122,10 +122,12 @@ class VenueWatch:
         return unready_services(rows, copies, restarting)
 
     async def _hand_over(self, names: Sequence[str]) -> list[str]:
-        register = (await ask_all(self._connection)).register
+        view = await ask_all(self._connection)
+        register = view.register
         if register is None or register.primary not in names:
             return []
         if successors := [name for name in register.in_sync if name not in names]:
+            successors.sort(key=short_histories(view).__contains__)
             try:
                 async with self._connection.client(routed=False) as client:
                     await client.transfer_primary(successors[0], reason="exchange install")

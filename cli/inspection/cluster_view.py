@@ -39,6 +39,16 @@ async def ask_shards(connection: ConnectionSettings) -> dict[str, ClusterView]:
     return dict(views) or {"": view}
 
 
+def short_histories(view: ClusterView) -> dict[str, str]:
+    """What each node that is still copying older events says about that, by node."""
+    return {
+        node.name: alarm.text
+        for node in view.nodes
+        for alarm in node.raised_alarms
+        if alarm.name == "events"
+    }
+
+
 async def shards_of(connection: ConnectionSettings, view: ClusterView) -> list[Shard]:
     """The shard directory, from the first node with a market that answered."""
     for endpoint, answer in zip(view.endpoints, view.answers, strict=True):

@@ -21,8 +21,45 @@ ANSWER_BYTES: Final = 1024 * 1024
 """An answer ends with the entry that crosses this size."""
 
 
+class EventsWanted(msgspec.Struct, frozen=True):
+    """A request for the page of events that ends just before a seq; 0 = only which there are.
+
+    Attributes:
+        offset: how many bytes of the encoded page have arrived.
+    """
+
+    before: Annotated[int, msgspec.Meta(ge=0)] = 0
+    offset: Annotated[int, msgspec.Meta(ge=0)] = 0
+
+
+class EventPage(msgspec.Struct, frozen=True):
+    """Consecutive event batches as a peer stores them, oldest first.
+
+    Attributes:
+        listings: what indexing them needs to know of the events before them; opaque here.
+    """
+
+    payloads: list[bytes]
+    listings: dict[int, int]
+
+
+class EventsPart(msgspec.Struct, frozen=True):
+    """The range of a peer's stored events, and the next bytes of the page that was asked for.
+
+    Attributes:
+        size: of the whole encoded `EventPage`.
+        problem: why there are no bytes, or no range.
+    """
+
+    first_seq: int = 0
+    last_seq: int = 0
+    data: bytes = b""
+    size: int = 0
+    problem: str = ""
+
+
 class RepairRequest(msgspec.Struct, frozen=True, tag=1):
-    """A repair request to a peer: for log entries by index, a snapshot chunk or a segment.
+    """A repair request to a peer: for log entries by index, a snapshot chunk, a segment or events.
 
     A request for none of them asks for the peer's snapshot manifests.
 
@@ -35,6 +72,7 @@ class RepairRequest(msgspec.Struct, frozen=True, tag=1):
     ]
     chunk: tuple[int, int] | None = None
     segment: tuple[MissingRange, int] | None = None
+    events: EventsWanted | None = None
 
 
 class SegmentPart(msgspec.Struct, frozen=True):
@@ -61,6 +99,7 @@ class RepairReply(msgspec.Struct, frozen=True, tag=2):
         snapshots: the manifests of its snapshots, if nothing else was asked for.
         chunk: empty if it is gone or damaged.
         segment: None if the peer lacks those entries too.
+        events: None from release 0.5.0, which ignores a request for them.
     """
 
     records: list[LogRecord | None]
@@ -68,6 +107,7 @@ class RepairReply(msgspec.Struct, frozen=True, tag=2):
     snapshots: list[bytes] = []
     chunk: bytes = b""
     segment: SegmentPart | None = None
+    events: EventsPart | None = None
 
 
 class SnapshotSource(Protocol):
@@ -90,6 +130,8 @@ def answer(
     """Answer a repair request with the intact copies that this node has."""
     if want.segment:  # a running node serves those itself
         return RepairReply([], segment=SegmentPart(problem="it is under repair"))
+    if want.events:
+        return RepairReply([], events=EventsPart(problem="it is under repair"))
     if snapshots and not want.indexes:
         try:
             if want.chunk:

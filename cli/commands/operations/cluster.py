@@ -95,9 +95,10 @@ def wait(app: App, span_ns: int) -> None:
 @reason_option
 @with_app
 def transfer(app: App, node: str, dry_run: bool, reason: str) -> None:
-    """Transfer leadership to NODE, by default the first in-sync standby.
+    """Transfer leadership to NODE, by default the in-sync standby with the longest event history.
 
-    No acknowledged order is lost. Orders pause for a few tenths of a second.
+    No acknowledged order is lost. Orders pause for a few tenths of a second. It warns if NODE is
+    still copying older events, as after a rebuild.
 
     \b
     Example:
@@ -107,6 +108,7 @@ def transfer(app: App, node: str, dry_run: bool, reason: str) -> None:
         app,
         lambda client: client.transfer_primary(node, reason=reason, validate_only=dry_run),
         changes=not dry_run,
+        successor=node,
     )
 
 
@@ -222,9 +224,13 @@ def upgrade(app: App, yes: bool, request_id: str | None) -> None:
 # The primary, also while it serves no orders; where it does not answer, a data node that does.
 # `changes`: another node makes the change, and its answer may be older than that.
 def _steer(
-    app: App, work: Callable[[AsyncClient], Awaitable[Register]], *, changes: bool = False
+    app: App,
+    work: Callable[[AsyncClient], Awaitable[Register]],
+    *,
+    changes: bool = False,
+    successor: str | None = None,
 ) -> None:
-    from cli.inspection.cluster_view import ask_all
+    from cli.inspection.cluster_view import ask_all, short_histories
 
     view = ask_nodes(app)
 
@@ -241,3 +247,9 @@ def _steer(
         seen = app.drive(lambda: ask_all(app.connection))
         register = seen.register or register
     app.output.record(register, register_cells(register))
+    name = successor or register.primary
+    if successor is not None and (lack := short_histories(view).get(name)):
+        warn(
+            f"{name}: {lack}. While it leads, members that resume from those events must wait. "
+            "Keep the other nodes running until that alarm ends, or transfer to another node"
+        )

@@ -50,6 +50,7 @@ from exchange.node.market.host import MarketHost, NodeEnvironment
 from exchange.node.market.path_choice import why_python_only
 from exchange.node.process.fail_stop import fail_stop
 from exchange.node.repair.archive_fill import ArchiveFiller
+from exchange.node.repair.event_fill import EventFiller
 from exchange.node.repair.restart import restart_if_damaged
 from exchange.node.repair.while_running import PeerRepair
 from exchange.rpc.ports import Deposition
@@ -120,6 +121,8 @@ class ClusterNode:
         self._repairing: asyncio.Task[None] | None = None
         self._filler: ArchiveFiller | None = None
         self._filling: asyncio.Task[None] | None = None
+        self._events: EventFiller | None = None
+        self._copying: asyncio.Task[None] | None = None
         self._watch: asyncio.Task[None] | None = None
         self._vitals: asyncio.Task[None] | None = None
         self._clocks: asyncio.Task[None] | None = None
@@ -219,7 +222,7 @@ class ClusterNode:
         self._stopped = True
         self._recorder.stop()
         tasks = self._watch, self._clocks, self._vitals, self._repairing, self._filling
-        for task in filter(None, tasks):
+        for task in filter(None, (*tasks, self._copying)):
             cancel_until_done(task)
         async with self._turning:
             if self._host is not None:
@@ -250,6 +253,14 @@ class ClusterNode:
             self.links_endpoint,
             lambda: (replicator.view.primary, replicator.view.epoch),
         )
+        if self._cluster.kind != "replica":
+            self._events = EventFiller(
+                data,
+                replicator,
+                reserve_bytes=self.config.limits.disk_reserve_bytes,
+                peers=self._event_peers,
+                alarm=partial(self._show_alarm, "events"),
+            )
         return MarketHost(
             self.config,
             data,
@@ -262,6 +273,7 @@ class ClusterNode:
                 on_fault=self._on_fault,
                 announce_rules=replicator.announce_rules,
                 peer_rules=replicator.peer_rules,
+                events=self._events,
             ),
             self._peers,
             last_deposition=self._last_deposition,
@@ -281,6 +293,9 @@ class ClusterNode:
                 self.config, data, self._log_peers, self._repair.ask, alarm
             )
             self._filling = self._loop.create_task(self._filler.run(self._on_fault), name="archive")
+        if self._events:
+            copying = self._events.run(self._repair, self._on_fault)
+            self._copying = self._loop.create_task(copying, name="events")
 
     async def _watch_certificates(self, certificates: LinkCertificates) -> None:
         while True:
@@ -303,6 +318,10 @@ class ClusterNode:
     def _log_peers(self) -> list[str]:
         peers = self._cluster.peers_of(self.config.node_name)
         return [node.name for node in peers if node.kind != "arbiter"]
+
+    def _event_peers(self) -> list[str]:
+        peers = self._cluster.peers_of(self.config.node_name)
+        return [node.name for node in peers if node.kind in {"data", "dr"}]
 
     async def _last_deposition(self) -> Deposition | None:
         if self._depositions is None:
@@ -401,6 +420,8 @@ class ClusterNode:
             why = await asyncio.to_thread(work)
         if self._filler and not why:
             self._filler.snapshot_installed()
+        if self._events and not why:
+            self._events.snapshot_installed()
         self._reopening = self._loop.create_task(self._reopen(), name="reopen")
         return why
 

@@ -63,5 +63,5 @@ class SnapshotExchange:
             reason = f"not in the log of the primary, whose snapshot at {log_index} replaces it"
             journal.truncate_suffix(first_foreign, data.quarantine_path, reason)
         journal.begin_after(log_index, chain_digest)
-        log.warning("took over a snapshot of entry %d: history begins there", log_index)
+        log.warning("took over a snapshot of entry %d: the log begins there", log_index)
         return ""

@@ -12,6 +12,8 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from exchange.config.node_config import RetentionConfig
+from exchange.model.batches.batch import EventBatch
+from exchange.model.batches.packed_batch import unpack
 from exchange.model.store.histories import Fork, distance
 from exchange.model.store.namespaces import CONSUMER_STEP_EVENTS
 from exchange.model.wire.codec import decode_entry_head
@@ -65,6 +67,35 @@ def first_kept(data: DataDirectory, limits: RetentionConfig) -> int:
         wanted = max(wanted, first + -(-(end - first) * excess // size))
     # Last, because it reads a whole snapshot.
     return min(wanted, first_needed(data)) if wanted > first else first
+
+
+def events_without_entries(data: DataDirectory) -> range:
+    """The entries before the log whose events are stored, as after a copy from a peer."""
+    events, first = data.events, data.journal.first_index
+    oldest = events.read_from(events.first_seq, 1)
+    return range(oldest[0].log_index if oldest else first, first)
+
+
+def first_kept_before_log(data: DataDirectory, limits: RetentionConfig, older: range) -> int:
+    """The first of `events_without_entries` whose events stay; `older.stop` if none do.
+
+    They are the oldest that the node has, so the limits take them before any entry.
+    """
+    events, wanted = data.events, older.start
+
+    def time_of(index: int) -> int:
+        seq = min(events.first_seq_from(index), events.last_seq)
+        return EventBatch(unpack(events.read_from(seq, 1)[0].payload)).head.ts_ns
+
+    end = events.last_entry() + 1
+    if limits.days:
+        oldest_ns = (time_of(end - 1) // DAY_NS - limits.days) * DAY_NS
+        wanted += bisect_left(older, oldest_ns, key=time_of)
+    size, most = data.log_bytes(), _bytes_allowed(data, limits)
+    if 0 < most < size:
+        excess = size - most + most // SPARE
+        wanted = max(wanted, older.start + -(-(end - older.start) * excess // data.event_bytes()))
+    return min(wanted, older.stop)
 
 
 def damaged_before(data: DataDirectory, kept: int) -> list[int]:

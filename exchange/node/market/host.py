@@ -57,6 +57,7 @@ from exchange.node.market.snapshot_pace import SnapshotPace, usual_commands
 from exchange.node.market.telemetry import CoreCollector, serve_node_metrics
 from exchange.node.market.valuation_watch import watch_valuations
 from exchange.node.process.clock_health import ClockHealth
+from exchange.node.repair.event_fill import EventFiller
 from exchange.node.repair.scrub import Scrubber
 from exchange.node.snapshot_follower import SnapshotFollower
 from exchange.node_api.cluster_ports import ClusterControl
@@ -108,6 +109,7 @@ class NodeEnvironment(NamedTuple):
         snapshot_stored: called after a snapshot is durable; any thread.
         on_fault: the node must stop; any thread.
         announce_rules, peer_rules: as `ActiveRules` takes them.
+        events: copies older events from the peers; None for a single node or a read replica.
     """
 
     cluster: ClusterControl | None
@@ -117,6 +119,7 @@ class NodeEnvironment(NamedTuple):
     on_fault: Callable[[BaseException], None]
     announce_rules: Callable[[int], None] = lambda _: None
     peer_rules: Callable[[], Mapping[str, int]] = dict
+    events: EventFiller | None = None
 
 
 class MarketHost:
@@ -261,6 +264,8 @@ class MarketHost:
         core.resumed_ns = self._suspension.resumed_ns
         core.last_deposition = self._last_deposition
         core.start()
+        if self._around.events:
+            self._around.events.attach(history)
         self._start_pruner(history)
         if until_leading:
             await core.leadership.until_open()
@@ -338,6 +343,8 @@ class MarketHost:
         if self._pruner is not None:
             await self._pruner.stop()  # before the history ends, and the log's writer waits for us
             self._pruner = None
+        if self._around.events:
+            await self._around.events.detach()
         if self._core is not None:
             await self._core.stop()
             self._core = self._capacity = None
@@ -413,6 +420,7 @@ class MarketHost:
         return True
 
     def _start_pruner(self, history: EventIndex[EventBatchRecord]) -> None:
+        filler = self._around.events
         self._pruner = Pruner(
             self.config.retention,
             self._data,
@@ -422,6 +430,8 @@ class MarketHost:
             node_name=self.config.node_name,
             consumers=lambda: consumer_positions(self.core.directory.records),
             on_fault=self._around.on_fault,
+            floor=filler.floor if filler else None,
+            peers_snapshot=filler.peers_snapshot if filler else None,
         )
         self._pruner.start()
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any, Final
@@ -22,11 +22,18 @@ from exchange.cancellation import cancel_until_done
 from exchange.config.node_config import RetentionConfig
 from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.refdata.records import UnreadableRecord
-from exchange.node.data.retention import first_kept, held_for_consumers
+from exchange.node.data.retention import (
+    events_without_entries,
+    first_kept,
+    first_kept_before_log,
+    first_needed,
+    held_for_consumers,
+)
 from exchange.sequencer.ports import ReplicatedLog
 from storage.archive import ArchiveChild, ArchiveError, expire
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError
+from storage.event_floor import EventFloor
 
 log = logging.getLogger("lockstep.node")
 
@@ -70,6 +77,8 @@ class Pruner:
         on_fault: the node must stop.
         node_name: its folder in the S3 archive.
         consumers: gives the last event that each registered consumer has stored.
+        floor: is raised before events go; by default that of `data`.
+        peers_snapshot: gives the entry of the oldest snapshot on another node; 0 = not known.
     """
 
     def __init__(
@@ -83,7 +92,11 @@ class Pruner:
         on_fault: Callable[[BaseException], None],
         node_name: str = "n1",
         consumers: Callable[[], Mapping[str, int]] = dict,
+        floor: EventFloor | None = None,
+        peers_snapshot: Callable[[], Awaitable[int]] | None = None,
     ) -> None:
+        self._floor = floor or EventFloor(data.meta)
+        self._peers_snapshot = peers_snapshot
         self._node_name = node_name
         self._consumers = consumers
         self._consumer_alarm = ""
@@ -136,7 +149,8 @@ class Pruner:
     async def prune(self) -> None:
         """Remove what is beyond the limits and may go."""
         self._held_at = 0
-        kept = await self._do(first_kept, self._data, self._limits)
+        oldest_seq = self._history.first_seq  # a peer may send older ones meanwhile
+        kept = await self._first_kept()
         positions = dict(self._consumers())
         for seq in positions.values():  # without its fork, a gap would count as events
             self._history.require_forks(seq)
@@ -151,11 +165,28 @@ class Pruner:
                 self._held_at = self._log.first_index
                 break  # the log wants to keep the rest for now
             log.info("entries before %d are in %s", stop, self._data.archive_path)
-        # Events can be older than the log, as after `prune --skip-damaged`.
         seq = await self._history.first_seq_from(min(kept, self._log.first_index))
-        while await _rested(await self._history.forget_some(seq), FORGET_PAUSES):
-            pass
+        if seq > oldest_seq:
+            await self._do(self._floor.raise_to, seq)
+            while await _rested(await self._history.forget_some(seq), FORGET_PAUSES):
+                pass
         await self._do(self._bound_archive)
+
+    async def _first_kept(self) -> int:
+        """The first entry that stays with its events. It lies before the log if older events stay.
+
+        No limit takes the events after a node's oldest snapshot. While this node has only those
+        since it joined, the peers' snapshots count too, so that it keeps what they keep.
+        """
+        data, limits = self._data, self._limits
+        older = await self._do(events_without_entries, data)
+        if not older:
+            return await self._do(first_kept, data, limits)
+        kept = await self._do(first_kept_before_log, data, limits, older)
+        is_due = kept > older.start
+        if is_due and self._peers_snapshot and await self._do(first_needed, data) <= older.stop:
+            kept = min(kept, await self._peers_snapshot() + 1)
+        return kept if kept < older.stop else await self._do(first_kept, data, limits)
 
     # Only the archive's process has met it so far. This read also starts the repair from peers.
     def _damage_in_the_way(self) -> str:

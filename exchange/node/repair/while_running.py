@@ -5,20 +5,30 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from msgspec.structs import replace
 
 from exchange.cancellation import TaskGroup
+from exchange.feeds.index.perpetual_keys import stored_listings
 from exchange.node.repair.history import record_repair
 from exchange.node.repair.restart import may_restart
 from exchange.node.repair.scrub import Scrubber
 from replication.links.port import Links
 from replication.log_view import PRIMARY
-from replication.repair.copies import RepairReply, RepairRequest, SegmentPart, answer, repair_from
+from replication.repair.copies import (
+    Ask,
+    RepairReply,
+    RepairRequest,
+    SegmentPart,
+    answer,
+    repair_from,
+)
+from replication.repair.event_exports import EventExports
 from replication.repair.link import RepairLink
 from replication.repair.segment_exports import SegmentExports
 from replication.repair.segments import JournalWithArchive, repair_segment
@@ -80,6 +90,7 @@ class PeerRepair:
         self.link = RepairLink(links, self._serve)
         self._whole_log = JournalWithArchive(data)
         self._exports = SegmentExports(data)
+        self._events = EventExports(data.events, partial(stored_listings, data.events))
         self._links, self._voters = links, voters
         self._backoff = FetchBackoff()
         self._segments_s = 0.0
@@ -98,6 +109,10 @@ class PeerRepair:
     async def ask(self, peer: str, want: RepairRequest) -> RepairReply | None:
         """Send a peer one request between those of the repairs; None if it does not answer."""
         return await asyncio.wrap_future(self._worker.submit(self.link.peers()[peer], want))
+
+    async def with_peers[T](self, work: Callable[[Mapping[str, Ask]], T]) -> T:
+        """Run work that asks the peers, between the requests of the repairs."""
+        return await asyncio.wrap_future(self._worker.submit(work, self.link.peers()))
 
     def clear_doubt(self) -> None:
         """The log is whole again, perhaps in a new history. Under the replica's lock."""
@@ -158,6 +173,8 @@ class PeerRepair:
 
     def _serve(self, peer: str, want: RepairRequest) -> RepairReply:
         data, status = self._data, self._replicator.status()
+        if want.events and peer not in status.register.fenced:
+            return RepairReply([], events=self._events.part(peer, want.events))
         if peer in status.register.fenced:
             return RepairReply([], segment=SegmentPart(problem=f"{peer} is fenced"))
         if want.segment:

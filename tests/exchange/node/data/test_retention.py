@@ -10,9 +10,21 @@ from types import SimpleNamespace
 import pytest
 
 from exchange.config.node_config import RetentionConfig
+from exchange.feeds.index.event_index import EventIndex
+from exchange.model.batches.batch import EventBatch
+from exchange.model.command import CreateMember
 from exchange.model.wire.codec import encode_entry
-from exchange.node.data.retention import DAY_NS, damaged_before, first_kept, first_needed
+from exchange.node.data.retention import (
+    DAY_NS,
+    damaged_before,
+    events_without_entries,
+    first_kept,
+    first_kept_before_log,
+    first_needed,
+)
 from storage.data_directory import DataDirectory
+from storage.event_layout import EventBatchRecord
+from tests.recorder import Recorder
 from tests.storage.test_archive_gap import damage
 
 HOUR_NS = DAY_NS // 24
@@ -126,3 +138,34 @@ def test_damaged_entries_do_not_hide_what_may_go(data: DataDirectory) -> None:
     damage(data, [20, 121, 149, 150])
     assert damaged_before(data, 151) == [20, 121]
     assert first_kept(data, RetentionConfig(days=30)) == 1
+
+
+@pytest.fixture
+def joined(tmp_path: Path) -> Iterator[DataDirectory]:
+    """Events of an entry an hour for ten days, and a log that begins after 200 of them."""
+    market = Recorder()
+    for hour in range(ENTRIES):
+        market.ts_ns = BEGAN_NS + hour * HOUR_NS
+        market.records(CreateMember(f"m{hour}", f"r{hour}", "op"))
+    with DataDirectory.open(tmp_path / "joined", create=True) as opened:
+        opened.journal.begin_after(200, bytes(16))
+        index = EventIndex(opened.events, EventBatchRecord, pytest.fail)
+        index.replayed([EventBatch(raw) for raw in market.batches])
+        yield opened
+
+
+@pytest.mark.parametrize(("days", "first"), [(30, 1), (8, 25), (5, 97), (1, 193)])
+def test_copied_events_go_with_their_day(joined: DataDirectory, days: int, first: int) -> None:
+    older = events_without_entries(joined)
+    assert older == range(1, 201)
+    assert first_kept_before_log(joined, RetentionConfig(days=days), older) == first
+
+
+def test_a_limit_of_bytes_takes_its_excess_from_the_copied_events(joined: DataDirectory) -> None:
+    size, older = joined.log_bytes(), events_without_entries(joined)
+    kept = [
+        first_kept_before_log(joined, RetentionConfig(bytes=most), older)
+        for most in (size, size - 1, size // 2, 1)
+    ]
+    assert kept[0] == 1
+    assert ENTRIES // 8 <= kept[1] < ENTRIES // 2 < kept[2] < kept[3] == 201

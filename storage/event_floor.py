@@ -1,0 +1,31 @@
+"""The event below which a node has pruned on purpose.
+
+A history that begins above it has a gap, such as a peer's snapshot leaves, and the node copies the
+missing events. One that begins at it is as long as this node's retention wants.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from storage.meta import LmdbMeta
+
+EVENT_FLOOR_KEY: Final = "event_floor"
+
+
+class EventFloor:
+    """The first event that retention or an operator has not given up, stored in the metadata.
+
+    Attributes:
+        seq: 1 if nothing was pruned, or only by release 0.5.0 and earlier.
+    """
+
+    def __init__(self, meta: LmdbMeta) -> None:
+        self._meta = meta
+        self.seq = int(meta.get(EVENT_FLOOR_KEY) or 1)
+
+    def raise_to(self, seq: int) -> None:
+        """Give up the events below `seq`. Call it before deleting them. Durable on return."""
+        if seq > self.seq:
+            self._meta.put_many({EVENT_FLOOR_KEY: b"%d" % seq})
+            self.seq = seq
