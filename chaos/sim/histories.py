@@ -1,38 +1,59 @@
 """The event history of a simulated node: the production index on a store in memory.
 
 It belongs to the disk, so it outlives a process and is lost with the disk. Retention keeps a number
-of events, and each node prunes at its own moments.
+of events, and each node prunes at its own moments. The production copier fills a gap.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from functools import partial
+
 from chaos.sim.disk import SimDisk
 from chaos.sim.memory_stores import MemoryEventStore
+from chaos.sim.network import Network
 from chaos.sim.node import SimNode
-from chaos.sim.world import MS, World
+from chaos.sim.world import MS, SECOND, World
 from exchange.feeds.index.event_index import EventIndex
 from exchange.model.batches.batch import EventBatch
+from replication.repair.copies import RepairReply, RepairRequest
+from replication.repair.event_copier import EventCopier
+from replication.repair.event_exports import EventExports
 from storage.event_layout import EventBatchRecord
+
+PAGE_BYTES, PART_BYTES = 1_000, 700
+"""So small that a copy takes seconds, and faults strike during it."""
 
 
 class NodeHistory:
-    """Keeps and prunes the events of one simulated node.
+    """Keeps, prunes and copies the events of one simulated node.
 
     Args:
         kept_events: what retention keeps; 0 = all.
+        histories: of all nodes, by name.
 
     Attributes:
         index: of the running process.
         pruned_before: retention has given up the events below it on this disk.
     """
 
-    def __init__(self, world: World, node: SimNode, kept_events: int) -> None:
+    def __init__(
+        self,
+        world: World,
+        node: SimNode,
+        network: Network,
+        kept_events: int,
+        histories: Mapping[str, NodeHistory],
+    ) -> None:
         self._world = world
+        self._network = network
+        self._histories = histories
         self.node = node
         self._kept_events = kept_events
         self._use(node.disk)
         node.on_engine = self._open
         node.on_batch = self._keep
+        self._copy()
         if kept_events:
             self._prune()
 
@@ -54,6 +75,47 @@ class NodeHistory:
         self.index = EventIndex(self._store, EventBatchRecord, _fail)
         self.index.groups_keys = True
         self.index.begin_at(self.node.venue.engine.next_event_seq)
+        self._exports = EventExports(self._store, dict, PAGE_BYTES, PART_BYTES)
+        self._copier = EventCopier(self._peers(), self._now_s)
+        self.index.expect = lambda first_seq: max(
+            self._copier.expected_from(first_seq, self._now_s), self.pruned_before
+        )
+        self._report()
+
+    @property
+    def _now_s(self) -> float:
+        return self._world.now / SECOND
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the node's process is up and not paused."""
+        return self.node.is_up and self.node.paused_until <= self._world.now
+
+    def _peers(self) -> list[str]:
+        return [name for name in self._histories if name != self.node.name]
+
+    def _copy(self) -> None:
+        self._world.after(self._world.between(20, 200) * MS, self._copy)
+        if not self.is_running:
+            return
+        if self.index.first_seq > self.pruned_before:
+            asks = {name: partial(self._ask, self._histories[name]) for name in self._peers()}
+            if page := self._copier.fetch(self.index.first_seq, asks):
+                self.index.prepend(page.payloads, page.listings)
+                self._copier.on_stored(self._now_s)
+        self._report()
+
+    def _report(self) -> None:
+        first_seq = self.index.first_seq
+        longer = [*self._copier.longer_peers(first_seq), *self._copier.unknown_peers()]
+        self.node.replica.set_longer_histories(longer if first_seq > self.pruned_before else [])
+
+    def _ask(self, peer: NodeHistory, want: RepairRequest) -> RepairReply | None:
+        ends = self.node.name, peer.node.name
+        is_linked = self._network.reaches(*ends) and self._network.reaches(*ends[::-1])
+        if not (want.events and is_linked and peer.is_running) or self._world.odds(2):
+            return None
+        return RepairReply([], events=peer._exports.part(self.node.name, want.events))
 
     def _keep(self, batch: EventBatch) -> None:
         if batch.head.event_count:

@@ -15,13 +15,14 @@ from unittest.mock import patch
 from msgspec import structs
 
 from chaos.sim.edited_machine import Edit, edited_machine
-from chaos.sim.shape import DAMAGE_SEEDS, PROMOTION_SEEDS
+from chaos.sim.shape import DAMAGE_SEEDS, PROMOTION_SEEDS, REPORT_SEEDS
 from chaos.sim.world import World
 from exchange.engine.build import AUTO, build_engine
 from exchange.engine.port import Engine
 from exchange.engine.reference.emitter import Emitter
 from exchange.engine.reference.engine import ReferenceEngine
 from exchange.engine.reference.orders import cancel, new_order, replace
+from exchange.feeds.index.event_index import EventIndex
 from exchange.model.wire.codec import CommandRecord
 from exchange.native.loop import LOOP
 from replication.protocol import roles
@@ -40,6 +41,7 @@ from replication.protocol.replica import Replica
 from replication.protocol.takeover import Takeover
 from replication.repair import copies
 from replication.repair.directory import DirectoryRepair
+from replication.repair.event_copier import EventCopier
 from storage import journal, wal_scan
 from storage.format import next_chain_digest
 
@@ -361,6 +363,21 @@ MUTANTS: dict[str, Mutant] = {
             "a node that cannot start serves no copies",
             ((DirectoryRepair, "serve", lambda *_: None),),
             first_seed=DAMAGE_SEEDS.start,
+        ),
+        Mutant(
+            "history-from-snapshot",
+            "a node that joins by a snapshot has events only from there on",
+            (
+                (EventCopier, "fetch", lambda *_: None),
+                (EventCopier, "expected_from", lambda _, first_seq, _now_s: first_seq),
+            ),
+            first_seed=REPORT_SEEDS.start,
+        ),
+        Mutant(
+            "gone-while-copied",
+            "a primary calls events gone that it is still copying",
+            ((EventIndex, "expected_first_seq", EventIndex.first_seq),),
+            first_seed=REPORT_SEEDS.start,
         ),
         Mutant(
             "grant-outlasts-promise",

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from chaos.sim.checks import Violation
 from chaos.sim.histories import NodeHistory
+from chaos.sim.network import Network
 from chaos.sim.node import SimNode
 from chaos.sim.venue import MEMBERS
 from chaos.sim.world import MS, SECOND, World
@@ -22,7 +23,7 @@ from exchange.feeds.readers.subscription import HistoryGone
 from exchange.model.batches.batch import EventBatch
 from exchange.model.event import Accepted, Event, Trade
 
-CATCH_UP_NS = 10 * SECOND
+CATCH_UP_NS = 30 * SECOND
 BATCHES_READ = 8
 
 
@@ -40,6 +41,10 @@ def _reports_in(batch: EventBatch, member_id: int) -> Iterator[Report]:
                 yield Report(seq, event)
             case Trade(buy=buy, sell=sell) if member_id in {buy.member_id, sell.member_id}:
                 yield Report(seq, event)
+
+
+def _serves(history: NodeHistory) -> bool:
+    return history.is_running and history.node.replica.may_serve(history.node.now())
 
 
 class Reader:
@@ -60,13 +65,15 @@ class Reader:
 class ReportCheck:
     """Gives the nodes their event histories, lets members read them, and judges what they get."""
 
-    def __init__(self, world: World, nodes: dict[str, SimNode], figures: Counter[str]) -> None:
+    def __init__(
+        self, world: World, nodes: dict[str, SimNode], network: Network, figures: Counter[str]
+    ) -> None:
         self._world = world
         self._figures = figures
         kept_events = world.rng.choice((0, 0, 150, 400))
-        self._histories = {
-            name: NodeHistory(world, node, kept_events) for name, node in nodes.items()
-        }
+        self._histories: dict[str, NodeHistory] = {}
+        for name, node in nodes.items():
+            self._histories[name] = NodeHistory(world, node, network, kept_events, self._histories)
         self._readers = [Reader(number) for number in range(1, MEMBERS + 1)]
         for reader in self._readers:
             self._come_back_later(reader)
@@ -108,8 +115,8 @@ class ReportCheck:
         world.after(world.between(500, 12_000) * MS, visit)
 
     def _read(self, reader: Reader) -> bool:
-        """Resume at the node that serves; False if none does, or it asks for patience."""
-        history = next((one for one in self._histories.values() if self._serves(one.node)), None)
+        """Resume at the node that serves; False if none does, or it refuses the position."""
+        history = next((one for one in self._histories.values() if _serves(one)), None)
         if history is None or reader.position > history.index.last_seq + 1:
             return False
         index = history.index
@@ -123,16 +130,13 @@ class ReportCheck:
             self._judge_gap(reader, history, gap)
             reader.gaps.append(gap)
             reader.position = gone.oldest
+            return False
         while starts := index.member_batches(reader.member_id, reader.position, BATCHES_READ):
             for batch in map(index.batch_at, starts):
                 reader.received += _reports_in(batch, reader.member_id)
                 reader.position = batch.head.last_seq + 1
         reader.position = index.last_seq + 1
         return True
-
-    def _serves(self, node: SimNode) -> bool:
-        is_running = node.is_up and node.paused_until <= self._world.now
-        return is_running and node.replica.may_serve(node.now())
 
     def _judge_gap(self, reader: Reader, leader: NodeHistory, gap: range) -> None:
         self._figures["gaps announced"] += 1

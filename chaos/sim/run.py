@@ -123,7 +123,7 @@ class Simulation:
         self._of_reports: Counter[str] = Counter()
         self._reports = None
         if seed in shapes.REPORT_SEEDS:
-            self._reports = ReportCheck(world, self.nodes, self._of_reports)
+            self._reports = ReportCheck(world, self.nodes, self.network, self._of_reports)
         self.nemesis = Nemesis(
             world,
             self.shape,
