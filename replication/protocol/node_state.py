@@ -66,8 +66,6 @@ class LinkHandshake(NamedTuple):
         refused: why the peer was rejected. Closing is delayed so that the peer gets the reason.
         is_answered: the peer replied to our Hello and so accepts this node. Its first Hello does
             not show that, because it is sent unconditionally.
-        longer_histories: the peer's last `LongerHistories`.
-        announced: the last one that it was sent.
     """
 
     generation: int
@@ -76,8 +74,6 @@ class LinkHandshake(NamedTuple):
     hello_sent_ns: int
     refused: str = ""
     is_answered: bool = False
-    longer_histories: tuple[str, ...] = ()
-    announced: tuple[str, ...] = ()
 
 
 class NodeState:
@@ -113,7 +109,6 @@ class NodeState:
         self.committed_reported = 0  # highest commit index that a peer or the register reported
         self.doubt: TailDoubt | None = None  # the log may have lost entries at its end
         self.applied_index = 0
-        self.longer_histories: tuple[str, ...] = ()  # the peers that may have older events
         self.links: dict[str, LinkHandshake] = {}
         self.boots_at_takeover: dict[str, int] = {}  # the peers' boot ids at the last takeover
         self.last_heard: dict[str, int] = {}  # the time of each peer's last message

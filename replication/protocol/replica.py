@@ -382,6 +382,10 @@ class Replica:
         """Name the peers that may have older events than this node. It needs no lock."""
         self._state.longer_histories = tuple(sorted(peers))
 
+    def longest_histories(self, peers: list[str]) -> list[str]:
+        """Those of some peers that have the longest event history, as they have announced."""
+        return history_rank.longest(self._state, peers)
+
     def peer_rules(self) -> dict[str, int]:
         """Newest rules version of each unfenced peer that keeps the log; 0 = not connected."""
         state = self._state

@@ -24,7 +24,6 @@ class PeerStatus(NamedTuple):
         lag: how far it is behind the commit index; None unless this node leads and knows it.
         heard_ns_ago: time since its last message; -1 = never heard.
         in_sync: the register lists it.
-        longer_histories: the nodes that have older events than it, as it has announced.
     """
 
     name: str
@@ -36,7 +35,6 @@ class PeerStatus(NamedTuple):
     lag: ReplicationLag | None
     heard_ns_ago: int
     in_sync: bool
-    longer_histories: tuple[str, ...] = ()
 
 
 class ReplicaStatus(NamedTuple):
@@ -78,20 +76,18 @@ def status_of(
         if node.name == state.me.name:
             continue
         progress = primary.peers.get(node.name) if primary is not None else None
-        link = state.links.get(node.name)
         heard_ns = state.last_heard.get(node.name)
         peers.append(
             PeerStatus(
                 name=node.name,
                 kind=node.kind,
-                linked=link is not None,
+                linked=node.name in state.links,
                 stage="" if progress is None else progress.stage.name.lower(),
                 durable_index=-1 if progress is None else progress.match,
                 applied_index=-1 if progress is None else progress.applied_index,
                 lag=None if progress is None else lag.lag(progress),
                 heard_ns_ago=-1 if heard_ns is None else state.now_ns - heard_ns,
                 in_sync=node.name in state.register.in_sync,
-                longer_histories=link.longer_histories if link else (),
             )
         )
     return ReplicaStatus(
