@@ -301,6 +301,11 @@ class Replicator(GuardedReplica):
         """Name the peers that may have older events than this node. Never blocks."""
         self._replica.set_longer_histories(peers)
 
+    def longest_histories(self, peers: list[str]) -> list[str]:
+        """Those of some peers that have the longest event history."""
+        with self._lock:
+            return self._replica.longest_histories(peers)
+
     def ask_restart(self, *, is_needed: bool) -> bool:
         """Make or withdraw a request to restart for a repair; return whether to restart now."""
         self._step(partial(self._replica.ask_restart, is_needed=is_needed))

@@ -26,21 +26,30 @@ TURNS: Final = 3
 
 def announce(state: NodeState) -> None:
     """Tell each data node of a change in which peers have a longer history than this node."""
-    if state.me.kind != DATA:
+    if state.me.kind != DATA or not (state.longer_histories or state.histories_sent):
         return
     names = tuple(
         name for name in state.longer_histories if state.understands(name, LongerHistories)
     )
-    for peer, link in list(state.links.items()):
-        is_due = link.announced != names and state.plan.kind(peer) == DATA
-        if is_due and state.understands(peer, LongerHistories):
-            state.links[peer] = link._replace(announced=names)
+    for peer, link in state.links.items():
+        is_due = _on_link(state, state.histories_sent, peer) != names
+        if is_due and state.plan.kind(peer) == DATA and state.understands(peer, LongerHistories):
+            state.histories_sent[peer] = link.generation, names
             state.send(peer, LongerHistories(names))
 
 
 def on_announcement(state: NodeState, peer: str, message: LongerHistories) -> None:
     """Record a peer's announcement, which lasts as long as its link."""
-    state.links[peer] = state.links[peer]._replace(longer_histories=message.names)
+    state.histories_heard[peer] = state.links[peer].generation, message.names
+
+
+def _on_link(
+    state: NodeState, announcements: dict[str, tuple[int, tuple[str, ...]]], peer: str
+) -> tuple[str, ...]:
+    """The names of an announcement, unless it belongs to an earlier link."""
+    link = state.links.get(peer)
+    generation, names = announcements.get(peer, (-1, ()))
+    return names if link and link.generation == generation else ()
 
 
 def takeover_delay_ns(state: NodeState) -> int:
@@ -62,8 +71,7 @@ def longest(state: NodeState, names: list[str]) -> list[str]:
     """Those of some peers whose history the fewest of the others exceed."""
 
     def exceeded_by(name: str) -> int:
-        link = state.links.get(name)
-        return len(set(link.longer_histories).intersection(names)) if link else 0
+        return len(set(_on_link(state, state.histories_heard, name)).intersection(names))
 
     fewest = min(map(exceeded_by, names), default=0)
     return [name for name in names if exceeded_by(name) == fewest]

@@ -109,6 +109,10 @@ class NodeState:
         self.committed_reported = 0  # highest commit index that a peer or the register reported
         self.doubt: TailDoubt | None = None  # the log may have lost entries at its end
         self.applied_index = 0
+        self.longer_histories: tuple[str, ...] = ()  # the peers that may have older events
+        # The last `LongerHistories` to and from each peer, with the generation of its link.
+        self.histories_sent: dict[str, tuple[int, tuple[str, ...]]] = {}
+        self.histories_heard: dict[str, tuple[int, tuple[str, ...]]] = {}
         self.links: dict[str, LinkHandshake] = {}
         self.boots_at_takeover: dict[str, int] = {}  # the peers' boot ids at the last takeover
         self.last_heard: dict[str, int] = {}  # the time of each peer's last message

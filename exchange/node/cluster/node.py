@@ -273,10 +273,10 @@ class ClusterNode:
                 on_fault=self._on_fault,
                 announce_rules=replicator.announce_rules,
                 peer_rules=replicator.peer_rules,
-                events=self._events,
             ),
             self._peers,
             last_deposition=self._last_deposition,
+            filler=self._events,
         )
 
     def _start_repair(self, data: DataDirectory, replicator: Replicator, host: MarketHost) -> None:

@@ -77,7 +77,9 @@ class OperatorActions:
         view = self.register()
         own = self._config.node_name
         if not node:
-            node = self._best_standby()
+            others = [name for name in self.cluster.data_names if name != own]
+            in_sync = [name for name in others if name in view.in_sync]
+            node = next(iter(self._replicator.longest_histories(in_sync)), "")
             if not node:
                 raise ClientFault("NODE_NOT_IN_SYNC", "no other data node is in sync", field="node")
         self._must_be_data(node)
@@ -94,13 +96,6 @@ class OperatorActions:
             await asyncio.sleep(REGISTER_LOOK_S)
             told = self.register()
         return told
-
-    def _best_standby(self) -> str:
-        """The first in-sync standby with the longest event history; "" if none is in sync."""
-        peers = self._replicator.status().peers
-        standbys = [peer for peer in peers if peer.kind == "data" and peer.in_sync]
-        standbys.sort(key=lambda peer: len(peer.longer_histories))
-        return standbys[0].name if standbys else ""
 
     async def fence(self, node: str, reason: str) -> RegisterView:
         """Keep a node out."""

@@ -109,7 +109,6 @@ class NodeEnvironment(NamedTuple):
         snapshot_stored: called after a snapshot is durable; any thread.
         on_fault: the node must stop; any thread.
         announce_rules, peer_rules: as `ActiveRules` takes them.
-        events: copies older events from the peers; None for a single node or a read replica.
     """
 
     cluster: ClusterControl | None
@@ -119,7 +118,6 @@ class NodeEnvironment(NamedTuple):
     on_fault: Callable[[BaseException], None]
     announce_rules: Callable[[int], None] = lambda _: None
     peer_rules: Callable[[], Mapping[str, int]] = dict
-    events: EventFiller | None = None
 
 
 class MarketHost:
@@ -132,6 +130,7 @@ class MarketHost:
         around: see there.
         peers: for forwarding calls to the primary; None for a node that runs alone.
         last_deposition: gives the last change of primary, for the status.
+        filler: copies older events from the peers; None for a single node or a read replica.
     """
 
     def __init__(
@@ -143,6 +142,7 @@ class MarketHost:
         peers: Peers | None = None,
         *,
         last_deposition: Callable[[], Awaitable[Deposition | None]] = no_deposition,
+        filler: EventFiller | None = None,
     ) -> None:
         self.config = config
         self.recovery: RecoveryReport | None = None
@@ -154,6 +154,7 @@ class MarketHost:
         self._around = around
         self._peers = peers
         self._last_deposition = last_deposition
+        self._filler = filler
         self._disk = DiskForecast()
         self._started_at_ns = time.time_ns()
         self._suspension = SuspendWatch()
@@ -264,8 +265,8 @@ class MarketHost:
         core.resumed_ns = self._suspension.resumed_ns
         core.last_deposition = self._last_deposition
         core.start()
-        if self._around.events:
-            self._around.events.attach(history)
+        if self._filler:
+            self._filler.attach(history)
         self._start_pruner(history)
         if until_leading:
             await core.leadership.until_open()
@@ -343,8 +344,8 @@ class MarketHost:
         if self._pruner is not None:
             await self._pruner.stop()  # before the history ends, and the log's writer waits for us
             self._pruner = None
-        if self._around.events:
-            await self._around.events.detach()
+        if self._filler:
+            await self._filler.detach()
         if self._core is not None:
             await self._core.stop()
             self._core = self._capacity = None
@@ -420,7 +421,7 @@ class MarketHost:
         return True
 
     def _start_pruner(self, history: EventIndex[EventBatchRecord]) -> None:
-        filler = self._around.events
+        filler = self._filler
         self._pruner = Pruner(
             self.config.retention,
             self._data,

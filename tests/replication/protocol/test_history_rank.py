@@ -84,20 +84,20 @@ def test_every_third_offer_goes_to_a_shorter_history():
 
 
 def test_a_short_history_is_announced_once_per_link_and_starts_no_switch():
-    lab = three(a="b", c="b")
-
-    def known_to_b():
-        return [peer.longer_histories for peer in lab["b"].replica.status(lab.now).peers]
+    lab = three(a="b", c="ab")
 
     lab.run(5_000)
     bodies = [one.envelope.body for one in lab["c"].told if isinstance(one, SendMessage)]
-    assert bodies.count(m.LongerHistories(("b",))) == 2
+    assert bodies.count(m.LongerHistories(("a", "b"))) == 2
     assert lab.register.primary == "a"
     lab.cut("b", "c")
     lab.link("b", "c")
-    lab["a"].replica.set_longer_histories([])
+    assert lab["b"].replica.longest_histories(["a", "c"]) == ["a", "c"]
     lab.run(30)
-    assert known_to_b() == [(), ("b",)]
+    assert lab["b"].replica.longest_histories(["a", "c"]) == ["a"]
+    lab["c"].replica.set_longer_histories([])
+    lab.run(30)
+    assert lab["b"].replica.longest_histories(["a", "c"]) == ["a", "c"]
 
 
 @pytest.mark.parametrize(("its_base", "delay_ms"), [(0, 400), (3, 0)])
