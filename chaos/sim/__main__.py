@@ -21,7 +21,7 @@ from functools import partial
 from chaos.sim.mutants import MUTANTS
 from chaos.sim.native_node import NATIVE_COMMITS
 from chaos.sim.run import Outcome, play, run_named
-from chaos.sim.shape import DAMAGE_SEEDS, PROMOTION_SEEDS, SICK_NODE_SEEDS
+from chaos.sim.shape import DAMAGE_SEEDS, PROMOTION_SEEDS, REPORT_SEEDS, SICK_NODE_SEEDS
 from chaos.sim.sick_node import SickNodeRun
 from exchange.native.loop import why_unavailable
 
@@ -38,6 +38,8 @@ def main(arguments: list[str] | None = None) -> int:
         first += PROMOTION_SEEDS
     elif options.damage:
         first += DAMAGE_SEEDS.start
+    elif options.reports:
+        first += REPORT_SEEDS.start
     elif options.mutant:
         first += MUTANTS[options.mutant].first_seed
     seeds = range(first, first + count)
@@ -94,6 +96,7 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
     parser.add_argument("--sick", action="store_true", help="those with one sick node of three")
     parser.add_argument("--promotion", action="store_true", help="those where DR is promoted")
     parser.add_argument("--damage", action="store_true", help="those that damage stored files")
+    parser.add_argument("--reports", action="store_true", help="those that check members' reports")
     parser.add_argument("--native", action="store_true", help="most nodes use the native path")
     parser.add_argument("--seed", type=int, help="only this one")
     parser.add_argument("--mutant", choices=sorted(MUTANTS), help="with this bug put back")

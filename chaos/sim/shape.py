@@ -20,6 +20,9 @@ DAMAGE_SEEDS = range(70_000_000, 80_000_000)
 SICK_NODE_SEEDS = range(30_000_000, 40_000_000)
 """These seeds have the production layout, of which one node is sick or lost (`sick_node.py`)."""
 
+REPORT_SEEDS = range(40_000_000, 50_000_000)
+"""These seeds rebuild many nodes, and check the members' reports (`reports.py`)."""
+
 
 class RunShape(NamedTuple):
     """The nodes, settings and fault rate that a seed selects for the replication simulator.
@@ -49,17 +52,19 @@ def draw(world: World, *, needs_dr: bool = False) -> RunShape:
     if world.seed in SICK_NODE_SEEDS:
         plan = ClusterPlan(tuple(PeerPlan(name, DATA) for name in "abc"), "pause")
         return RunShape(plan, 1_000, serves_by_lease=True, buggify=False, fault_ms=600)
-    names = ["a", "b", "c"] if world.odds(25) else ["a", "b"]
+    has_reports = world.seed in REPORT_SEEDS
+    names = ["a", "b", "c"] if world.odds(70 if has_reports else 25) else ["a", "b"]
     nodes = [PeerPlan(name, DATA) for name in names]
     if world.odds(70) or needs_dr:
         nodes.append(PeerPlan("d", DR))
     if world.seed in RECONFIGURATION_SEEDS:
         nodes += [PeerPlan("e", DR), PeerPlan("r", REPLICA)]
     mode = world.rng.choice(("continue", "continue", "continue", "spare", "pause"))
+    fault_ms = (350, 1_500) if has_reports or world.seed in DAMAGE_SEEDS else (200, 350, 600)
     return RunShape(
         plan=ClusterPlan(tuple(nodes), mode),
-        snapshot_every=world.rng.choice((25, 40, 1_000)),
+        snapshot_every=world.rng.choice((25, 40) if has_reports else (25, 40, 1_000)),
         serves_by_lease=world.odds(50),
         buggify=world.odds(50),
-        fault_ms=world.rng.choice((350, 1_500) if world.seed in DAMAGE_SEEDS else (200, 350, 600)),
+        fault_ms=world.rng.choice(fault_ms),
     )

@@ -282,7 +282,7 @@ groups:
       - alert: LockstepCriticalAlarm
         expr: |-
           exchange_alarm{alarm=~"replay|damage|fairness|fence|shards|mirror"} == 1
-          or exchange_alarm{alarm=~"NO_PRIMARY|COPIES|REGISTER|LOG_DIFFERS_.*|DISK_STALLED"} == 1
+          or exchange_alarm{alarm=~"NO_PRIMARY|COPIES|REGISTER|LOG_DIFFERS_.*|LONGER_HISTORY_.*|DISK_STALLED"} == 1
           or lockstep_service_alarm{alarm=~"stalled|shard .*"} == 1
           or lockstep_service_alarm{service="clearing", alarm=~"standstill"} == 1
           or lockstep_service_alarm{service="audit", alarm=~"segment"} == 1
@@ -305,6 +305,7 @@ groups:
             {{- else if and (eq $labels.service "") (match "^COPIES$" $labels.alarm) }}Start the standby that the alarm names.
             {{- else if and (eq $labels.service "") (match "^REGISTER$" $labels.alarm) }}Start the other voters, or repair the network between them.
             {{- else if and (eq $labels.service "") (match "^LOG_DIFFERS_.*$" $labels.alarm) }}If the alarm stays, stop the follower, keep its directory, and restart it empty.
+            {{- else if and (eq $labels.service "") (match "^LONGER_HISTORY_.*$" $labels.alarm) }}Halt trading, stop all nodes, and keep that peer's data directory: it may be the only whole copy.
             {{- else if and (eq $labels.service "") (match "^DISK_STALLED$" $labels.alarm) }}Check that disk and the kernel log.
             {{- else if (match "^stalled$" $labels.alarm) }}Check its database and disk.
             {{- else if (match "^shard .*$" $labels.alarm) }}Run `exctl status`, and start that shard's nodes.

@@ -78,7 +78,8 @@ class OperatorActions:
         own = self._config.node_name
         if not node:
             others = [name for name in self.cluster.data_names if name != own]
-            node = next((name for name in others if name in view.in_sync), "")
+            in_sync = [name for name in others if name in view.in_sync]
+            node = next(iter(self._replicator.longest_histories(in_sync)), "")
             if not node:
                 raise ClientFault("NODE_NOT_IN_SYNC", "no other data node is in sync", field="node")
         self._must_be_data(node)

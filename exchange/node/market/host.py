@@ -57,6 +57,7 @@ from exchange.node.market.snapshot_pace import SnapshotPace, usual_commands
 from exchange.node.market.telemetry import CoreCollector, serve_node_metrics
 from exchange.node.market.valuation_watch import watch_valuations
 from exchange.node.process.clock_health import ClockHealth
+from exchange.node.repair.event_fill import EventFiller
 from exchange.node.repair.scrub import Scrubber
 from exchange.node.snapshot_follower import SnapshotFollower
 from exchange.node_api.cluster_ports import ClusterControl
@@ -129,6 +130,7 @@ class MarketHost:
         around: see there.
         peers: for forwarding calls to the primary; None for a node that runs alone.
         last_deposition: gives the last change of primary, for the status.
+        filler: copies older events from the peers; None for a single node or a read replica.
     """
 
     def __init__(
@@ -140,6 +142,7 @@ class MarketHost:
         peers: Peers | None = None,
         *,
         last_deposition: Callable[[], Awaitable[Deposition | None]] = no_deposition,
+        filler: EventFiller | None = None,
     ) -> None:
         self.config = config
         self.recovery: RecoveryReport | None = None
@@ -151,6 +154,7 @@ class MarketHost:
         self._around = around
         self._peers = peers
         self._last_deposition = last_deposition
+        self._filler = filler
         self._disk = DiskForecast()
         self._started_at_ns = time.time_ns()
         self._suspension = SuspendWatch()
@@ -261,6 +265,8 @@ class MarketHost:
         core.resumed_ns = self._suspension.resumed_ns
         core.last_deposition = self._last_deposition
         core.start()
+        if self._filler:
+            self._filler.attach(history)
         self._start_pruner(history)
         if until_leading:
             await core.leadership.until_open()
@@ -338,6 +344,8 @@ class MarketHost:
         if self._pruner is not None:
             await self._pruner.stop()  # before the history ends, and the log's writer waits for us
             self._pruner = None
+        if self._filler:
+            await self._filler.detach()
         if self._core is not None:
             await self._core.stop()
             self._core = self._capacity = None
@@ -413,6 +421,7 @@ class MarketHost:
         return True
 
     def _start_pruner(self, history: EventIndex[EventBatchRecord]) -> None:
+        filler = self._filler
         self._pruner = Pruner(
             self.config.retention,
             self._data,
@@ -422,6 +431,8 @@ class MarketHost:
             node_name=self.config.node_name,
             consumers=lambda: consumer_positions(self.core.directory.records),
             on_fault=self._around.on_fault,
+            floor=filler.floor if filler else None,
+            peers_snapshot=filler.peers_snapshot if filler else None,
         )
         self._pruner.start()
 
