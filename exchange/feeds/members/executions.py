@@ -13,7 +13,12 @@ from msgspec.structs import replace
 from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.members.source_filter import of_source
 from exchange.feeds.readers.read_scheduler import ReadScheduler
-from exchange.feeds.readers.subscription import TAKEN_WEIGHT, LiveQueue, Subscribers
+from exchange.feeds.readers.subscription import (
+    TAKEN_WEIGHT,
+    LiveQueue,
+    Subscribers,
+    pruned_reports,
+)
 from exchange.model.batches.batch import EventBatch
 from exchange.model.batches.excerpt import EXCERPT_EVENTS, By, Excerpt, excerpts
 
@@ -101,10 +106,11 @@ class ExecutionSubscription:
     async def history(self) -> AsyncIterator[list[Excerpt]]:
         """Events from `start_seq` up to the moment of subscription, in pages."""
         if self._start_seq < self._live_from:
-            async for page in self._read_scheduler.pages(self._stored_excerpts()):
-                # A filtered search can be long, and an empty page shows that it still runs.
-                if page or self.account_id or self._prefix:
-                    yield page
+            with pruned_reports():
+                async for page in self._read_scheduler.pages(self._stored_excerpts()):
+                    # A filtered search can be long, and an empty page shows that it still runs.
+                    if page or self.account_id or self._prefix:
+                        yield page
 
     def _stored_excerpts(self) -> Iterator[Excerpt | None]:
         """Yield the stored events, and None after each batch so that the caller may pause."""
@@ -198,7 +204,8 @@ class ExecutionFeed:
         Raises:
             HistoryGone: older than what is kept, or in the future.
         """
-        self._history.refuse_start(start_seq)
+        with pruned_reports():
+            self._history.refuse_start(start_seq)
         owner = (member_id, account_id)
         reader = ExecutionSubscription(
             self, self._history, self._read_scheduler, owner, start_seq, source_prefix=source_prefix

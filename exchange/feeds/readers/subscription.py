@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import NamedTuple, Protocol
 
 from exchange.errors import ExchangeError
@@ -19,6 +21,11 @@ EVERY = 0
 TAKEN_WEIGHT = 4096
 """The most weight that one `LiveQueue.get` returns. After an overflow, this is all the memory that
 a stalled client still holds."""
+
+WHERE_TO_QUERY = (
+    "query your orders and fills with ListOrderHistory and ListFills, or at "
+    "/api/v1/order-history and /api/v1/trades"
+)
 
 
 class SlowReader(ExchangeError):
@@ -39,6 +46,16 @@ class HistoryGone(ExchangeError):
         self.newest = newest
 
 
+class ReportsPruned(HistoryGone):
+    """A member asks for execution reports that are older than the events which the node keeps."""
+
+    def __str__(self) -> str:
+        return (
+            f"{super().__str__()}. Missing: any reports from seq {self.wanted} to "
+            f"{self.oldest - 1}, which this node no longer keeps; {WHERE_TO_QUERY}"
+        )
+
+
 class HistoryDiverged(HistoryGone):
     """The reader has seen events that a restore or a DR promotion took back."""
 
@@ -52,6 +69,19 @@ class HistoryDiverged(HistoryGone):
             f"and the reader has seen seq {self.wanted - 1}; discard what it has from those events "
             f"and resume after seq {self.fork.fork_seq}"
         )
+
+
+@contextmanager
+def pruned_reports() -> Iterator[None]:
+    """Raise ReportsPruned in place of a HistoryGone that is due to pruning."""
+    try:
+        yield
+    except HistoryDiverged:
+        raise
+    except HistoryGone as gone:
+        if gone.wanted < gone.oldest:
+            raise ReportsPruned(gone.wanted, gone.oldest, gone.newest) from gone
+        raise
 
 
 class QueuedItem[T](NamedTuple):

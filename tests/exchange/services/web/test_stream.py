@@ -13,6 +13,7 @@ from exchange.services.runtime import Permission
 from exchange.services.web.decoding import Params
 from exchange.services.web.streaming.topic import TopicUpdate
 from exchange.services.web.websocket import CHANNELS, Channel
+from tests.waiting import eventually
 from tests.web_rig import pick
 
 
@@ -139,6 +140,20 @@ async def test_a_slow_reader_is_conflated_or_closed_and_delays_nobody(alice, mon
         )
     else:
         assert pick(message, "code resume") == ["SLOW_READER", {"bulk": str(seen + 1)}]
+
+
+async def test_pruned_executions_are_refused_with_their_range_and_where_to_query(rig, alice):
+    await alice.order("BUY", 1, 100)
+    await rig.prune()
+    socket = await alice.socket()
+
+    async def refusal():  # the service may still be connecting
+        reply = await socket.ask("subscribe", channel="executions", fromSeq=2)
+        return reply.get("code") == "SEQ_NOT_AVAILABLE" and reply["detail"]
+
+    detail = await eventually(refusal)
+    assert f"from seq 2 to {rig.node.core.first_seq - 1}" in detail
+    assert "/api/v1/order-history" in detail
 
 
 async def test_a_bad_request_leaves_the_connection_open(rig):
