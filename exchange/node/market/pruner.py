@@ -70,6 +70,7 @@ class Pruner:
         on_fault: the node must stop.
         node_name: its folder in the S3 archive.
         consumers: gives the last event that each registered consumer has stored.
+        hold_events: lowers the first event to keep to the one that OUCH sessions need.
     """
 
     def __init__(
@@ -83,7 +84,9 @@ class Pruner:
         on_fault: Callable[[BaseException], None],
         node_name: str = "n1",
         consumers: Callable[[], Mapping[str, int]] = dict,
+        hold_events: Callable[[int], int] | None = None,
     ) -> None:
+        self._hold_events = hold_events
         self._node_name = node_name
         self._consumers = consumers
         self._consumer_alarm = ""
@@ -153,6 +156,8 @@ class Pruner:
             log.info("entries before %d are in %s", stop, self._data.archive_path)
         # Events can be older than the log, as after `prune --skip-damaged`.
         seq = await self._history.first_seq_from(min(kept, self._log.first_index))
+        if self._hold_events and seq > self._history.first_seq:
+            seq = self._hold_events(seq)
         while await _rested(await self._history.forget_some(seq), FORGET_PAUSES):
             pass
         await self._do(self._bound_archive)
