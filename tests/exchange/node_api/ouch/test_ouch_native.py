@@ -258,6 +258,7 @@ async def test_a_lagging_event_index_holds_orders_back_on_the_native_path(start,
             await core.submit(encode_command(ANY_ORDER), 1, owner=1)
         assert refused.value.retry_after_ms > 0
         assert (core.why_python_path, len(core.native._lent)) == ("", 1)
+        core.catch_up()
         assert core.statistics.accepted == 2
 
     assert (await alice.next()).token == "b"
