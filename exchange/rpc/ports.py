@@ -303,6 +303,10 @@ class Core(StatusCore, Protocol):
         """Books, trades, executions: all that is made from events to be seen."""
 
     @property
+    def snapshot_index(self) -> int:
+        """Log index of this node's newest snapshot; 0 if it has none."""
+
+    @property
     def role(self) -> str:
         """primary, standby, dr, joining, fenced or stopped."""
 

@@ -351,6 +351,11 @@ class MarketCore:
         return self._snapshots
 
     @property
+    def snapshot_index(self) -> int:
+        """Log index of this node's newest snapshot; 0 if it has none."""
+        return self._snapshots.newest_index
+
+    @property
     def pending_commands(self) -> int:
         """Commands admitted and not yet answered."""
         return self._committer.pending_commands

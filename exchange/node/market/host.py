@@ -61,6 +61,7 @@ from exchange.node.repair.scrub import Scrubber
 from exchange.node.snapshot_follower import SnapshotFollower
 from exchange.node_api.cluster_ports import ClusterControl
 from exchange.node_api.forwarding.ports import Peers
+from exchange.node_api.ouch.checkpoints import first_needed_seq
 from exchange.node_api.ouch.connection import commands_per_turn
 from exchange.node_api.server import NodeApiServer
 from exchange.node_api.servicers.runtime.runtime_servicer import consumer_positions
@@ -256,6 +257,7 @@ class MarketHost:
             core.traces = EntryTraces(self._traces)
         self._capacity = CapacityWatch(core, pace, limits.memory_bytes)
         core.snapshots.follower = self._snapshot_follower(core, self._capacity)
+        core.snapshots.newest_index = report.snapshot_index
         core.scrubbed_s = lambda: self.scrub.finished_s
         core.host_facts = partial(self._host_facts, core)
         core.resumed_ns = self._suspension.resumed_ns
@@ -421,6 +423,7 @@ class MarketHost:
             alarm=partial(self.alarms.set, "retention"),
             node_name=self.config.node_name,
             consumers=lambda: consumer_positions(self.core.directory.records),
+            hold_events=partial(first_needed_seq, self.core) if self.config.ouch.listen else None,
             on_fault=self._around.on_fault,
         )
         self._pruner.start()

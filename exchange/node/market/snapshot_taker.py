@@ -67,6 +67,7 @@ class SnapshotTaker:
 
     Attributes:
         follower: is tried first for a snapshot that fell due.
+        newest_index: log index of the newest stored snapshot; 0 if there is none.
     """
 
     def __init__(
@@ -86,6 +87,7 @@ class SnapshotTaker:
         self._alarm = alarm
         self._on_fault = on_fault
         self.follower: Follower | None = None
+        self.newest_index = 0
         self._following = asyncio.Lock()
         self._is_due = False
         self._ending = 0  # how many callers wait for the follower's end
@@ -228,6 +230,7 @@ class SnapshotTaker:
         except BaseException as error:
             self._on_fault(error)
             raise
+        self.newest_index = stored.log_index
         self._pace.stored(stored.size_bytes)
         self._alarm("")
         return stored

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Protocol, cast
 
 from exchange.cancellation import cancel_until_done
 from exchange.config.node_config import NodeConfig
-from exchange.errors import ClientFault, ExchangeError, NotServing, Overloaded
+from exchange.errors import ExchangeError, NotServing, Overloaded
 from exchange.model.batches.batch import Outcome
 from exchange.model.event import CancelRejected
 from exchange.model.orders.terms import NOTHING_CHANGED
@@ -33,6 +33,7 @@ from exchange.node_api.ouch.changes import (
     refusal_of,
     repeats,
 )
+from exchange.node_api.ouch.checkpoints import CheckpointKeeper
 from exchange.node_api.ouch.fanout import ReportFanout
 from exchange.node_api.ouch.intake import OrderIntake
 from exchange.node_api.ouch.loan import NativeHandoff
@@ -42,7 +43,7 @@ from exchange.node_api.ouch.open_orders import note_open_orders
 from exchange.node_api.ouch.reports import OuchReportEncoder
 from exchange.node_api.ouch.requests import OuchRequestDecoder, has_time_to_live, is_full_cancel
 from exchange.node_api.ouch.shared_tokens import SHARED, open_under
-from exchange.node_api.ouch.stream import SequencedStream
+from exchange.node_api.ouch.stream import BeyondSession, SequencedStream
 from exchange.node_api.ouch.wire_transport import WireTransport
 from exchange.node_api.session.logged_session import close_session, open_session
 from exchange.protocols import soupbintcp as soup
@@ -95,6 +96,7 @@ class Listener(Protocol):
     is_open: bool
     intake: OrderIntake
     fanout: ReportFanout
+    keeper: CheckpointKeeper
     names: LoopNames | None
 
     @property
@@ -382,7 +384,9 @@ class OuchConnection(asyncio.Protocol):
             self._write(self._soup.tick(now))
             self._lend_if_due()  # so that a quiet session's next order finds it in the loop
             period_s = self._listener.session_count / CHECKPOINTS_PER_S
-            if self._stream and self._stream.is_checkpoint_due(period_s):
+            if self._stream and self._stream.is_checkpoint_due(
+                period_s, self._listener.keeper.due_seq
+            ):
                 self._spawn(self._checkpoint)
 
     async def _drain(self) -> None:
@@ -492,8 +496,10 @@ class OuchConnection(asyncio.Protocol):
             code, self.member_id = soup.SESSION_NOT_AVAILABLE, port.member_id
             await self._listener.take_port(self, port)
             stream = await self._open(port, login)
-            await self._replay(stream, login.sequence)
+            await self._replay(stream)
         except ExchangeError as error:
+            if isinstance(error, BeyondSession):
+                self._stream = None  # a checkpoint would mark what it has counted as delivered
             if not self._soup.is_accepted:
                 self.origin.record("refusal", f"username {login.username!r}: {error}")
                 self._write(self._soup.reject(code))
@@ -554,6 +560,7 @@ class OuchConnection(asyncio.Protocol):
         self._requests.is_strict = reports.is_strict
         if reports.adopted.rows:
             reports.replaced.doubt_unseen()
+        await self._stream.seek()
         if self._stream.is_new:
             await self._stream.save()
         return self._stream
@@ -561,12 +568,15 @@ class OuchConnection(asyncio.Protocol):
     async def _end_with(self, cause: Callable[[], Awaitable[NotServing]]) -> None:
         raise await cause()
 
-    async def _replay(self, stream: SequencedStream, wanted: int) -> None:
+    async def _replay(self, stream: SequencedStream) -> None:
         def accept(number: int) -> None:
             if not self._soup.is_accepted:
                 self._write(self._soup.accept(stream.session.name, number, time.monotonic()))
                 self.origin.record("login", f"session {stream.session.name} from {number}")
+                if stream.gap_notice:
+                    self._say(stream.gap_notice)
 
+        wanted = stream.wanted
         async for packets in stream.replay():
             if 0 < wanted < stream.number:
                 due = packets[wanted - stream.number :]
@@ -574,8 +584,7 @@ class OuchConnection(asyncio.Protocol):
                 self._write(b"".join(due))
                 await self._writable.wait()
         if wanted > stream.number:
-            message = f"sequence number {wanted} is beyond the next one, {stream.number}"
-            raise ClientFault("SEQ_NOT_AVAILABLE", message)
+            raise BeyondSession(wanted, stream.number)
         accept(stream.number)
         stream.is_live = True
         self._listener.fanout.add(self, self._reports)

@@ -6,10 +6,12 @@ import asyncio
 from collections.abc import Callable
 from functools import partial
 
+from exchange.cancellation import cancel_until_done
 from exchange.config.address import is_loopback, join_address, parse_address
 from exchange.config.node_config import OUCH_OFFSET, NodeConfig
 from exchange.errors import OperatorFault, Overloaded
 from exchange.model.batches.batch import EventBatch
+from exchange.node_api.ouch.checkpoints import CheckpointKeeper
 from exchange.node_api.ouch.connection import OuchConnection, commands_per_turn
 from exchange.node_api.ouch.fanout import ReportFanout
 from exchange.node_api.ouch.intake import OrderIntake
@@ -44,6 +46,8 @@ class OuchListener:
         self.shutdown, self.is_native = shutdown, native
         self.intake = OrderIntake(core, commands_per_turn(config))
         self.fanout = ReportFanout(core.directory, native=native)
+        self.keeper = CheckpointKeeper(core, self._is_connected, native=native)
+        self._keeping: asyncio.Task[None] | None = None
         self.names: LoopNames | None = None
         self.endpoint = ""
         self.is_open = False
@@ -82,6 +86,7 @@ class OuchListener:
             self.names = LoopNames(self.core.directory)
         self.core.on_batch = self._on_batch
         self.core.is_batch_awaited = lambda: len(self.fanout) > 0
+        self._keeping = self.shutdown.finish(self.keeper.run())
 
     @property
     def session_count(self) -> int:
@@ -92,6 +97,8 @@ class OuchListener:
         """End all connections; `shutdown` waits until their sessions are closed."""
         if self._server:
             self._server.close()
+        if self._keeping:
+            cancel_until_done(self._keeping)
         for connection in self._connections:
             connection.end("the node is stopping")
 
@@ -125,6 +132,9 @@ class OuchListener:
         self._anonymous.pop(connection, None)
         if port := connection.port:
             del self._sessions[port.member_id][port]
+
+    def _is_connected(self, port: OuchPort) -> bool:
+        return port in self._sessions.get(port.member_id, ())
 
     def _on_batch(self, batch: EventBatch) -> None:
         if self.names is not None:

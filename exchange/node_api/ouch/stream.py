@@ -1,7 +1,12 @@
 """A login's sequenced messages, numbered the same on every node.
 
 They are not stored but made again from the event history. A replicated record has the session's
-name and checkpoints, so that a login counts from the nearest one.
+name and checkpoints, so that a login counts from the nearest one: backwards, if the earlier ones
+are pruned. `checkpoints.py` sees to it that one is left.
+
+None may be left after an offline prune, or after pruning by an older release. The number of lost
+messages is then unknown. The session goes on one number above what the client asks for, with the
+first message that it cannot have received, and the client is told of the gap.
 """
 
 from __future__ import annotations
@@ -9,21 +14,29 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import AsyncGenerator, Iterator
-
-import msgspec
+from datetime import UTC, datetime
+from typing import Any
 
 from exchange.config.node_config import OuchConfig
 from exchange.errors import ClientFault
-from exchange.model.store.namespaces import OUCH_SESSIONS as NAMESPACE
-from exchange.model.store.record_store import ANY_VERSION, PutRecord
-from exchange.model.wire.codec import encode_command
+from exchange.feeds.index.event_index import EventIndex
+from exchange.feeds.readers.subscription import WHERE_TO_QUERY
+from exchange.model.store.namespaces import OUCH_SESSIONS
+from exchange.model.units import NS_PER_S
 from exchange.node_api.ouch.reports import OuchReportEncoder
-from exchange.node_api.ouch.tokens import AdoptedOrders, Adoption
+from exchange.node_api.ouch.session_record import (
+    Checkpoint,
+    OuchSessionRecord,
+    key_of,
+    read_session,
+    store_session,
+)
+from exchange.node_api.ouch.tokens import AdoptedOrders
 from exchange.protocols.ouch import START_OF_DAY, system_event
 from exchange.protocols.soupbintcp import SoupLogin
 from exchange.rpc.ports import Core
-from exchange.rpc.translate.admin_outcome import raise_if_refused
 
+NAMESPACE = OUCH_SESSIONS
 CHECKPOINT_MESSAGES = 10_000
 CHECKPOINT_EVENTS = 100_000
 CHECKPOINT_ENTRIES = 2_000
@@ -37,40 +50,47 @@ LAST_BATCHES, LAST_EVENTS = 32, 5_000
 SLICE_S = 0.004
 """Longer than other readers': the member cannot trade until its login has overtaken the market."""
 
+EVENT_MESSAGES_MAX = 2
+"""Of one login: both sides of a trade, a change with its priority update, or a day's end."""
 
-class OuchSessionRecord(msgspec.Struct, omit_defaults=True):
-    """The replicated record of an OUCH session: its name, and checkpoints of its numbering.
 
-    A session ends at a fork of the history, after which its numbers would mean other messages.
+class BeyondSession(ClientFault):
+    """An OUCH login asks for a message number that its session has not reached."""
 
-    Attributes:
-        checkpoints: a message number, and the event from which that message is the first.
-        history: the first event after the newest fork; 0 = there was none.
-        adopted, adopted_since, ended: see `AdoptedOrders`. 0 means that an older release has kept
-            the session so far.
-        strict: `ouch.strict` when it began.
-        days_since, start_ns: with `ouch.day_events`, the event and time at which it began.
-    """
+    def __init__(self, wanted: int, next_number: int | None = None) -> None:
+        suffix = f", {next_number}" if next_number else ""
+        super().__init__(
+            "SEQ_NOT_AVAILABLE", f"sequence number {wanted} is beyond the next one{suffix}"
+        )
 
-    name: str
-    trading_day: int
-    checkpoints: list[tuple[int, int]]
-    history: int = 0
-    adopted: list[Adoption] = []
-    adopted_since: int = 0
-    ended: list[int] = []
-    strict: bool = False
-    days_since: int = 0
-    start_ns: int = 0
+
+def next_batches(
+    history: EventIndex[Any], reports: OuchReportEncoder, seq: int, limit: int
+) -> list[int]:
+    """The first seqs of the batches from `seq` on that may give a login messages."""
+    starts = history.member_batches(reports.port.member_id, seq, limit)
+    if since := reports.days_since:
+        return sorted({*starts, *history.day_ends(max(seq, since), limit)})[:limit]
+    return starts
+
+
+def _earlier_batches(history: EventIndex[Any], reports: OuchReportEncoder, seq: int) -> list[int]:
+    """As `next_batches`, but those before `seq`, newest first."""
+    starts = set(history.batches_before(b"M", reports.port.member_id, seq, PAGE))
+    if since := reports.days_since:
+        starts.update(one for one in history.batches_before(b"D", 0, seq, PAGE) if one >= since)
+    return sorted(starts, reverse=True)[:PAGE]
 
 
 class SequencedStream:
     """An OUCH login's position in its sequenced messages, which it replays from the events.
 
-    It raises ClientFault if the login names a position that is gone.
+    It raises ClientFault if the login names a session that has ended. Call `seek` first.
 
     Attributes:
         number: of the next message.
+        wanted: the first number to send, if it is retained; 0 = only new messages.
+        gap_notice: says which of the messages that the client asked for are gone; "" if none is.
         is_new: the session's record must be stored before anything is sent.
         is_live: it has caught up, and its owner counts new messages into `number`.
     """
@@ -79,41 +99,132 @@ class SequencedStream:
         self, core: Core, reports: OuchReportEncoder, login: SoupLogin, config: OuchConfig
     ) -> None:
         self._core, self._reports = core, reports
-        self._key = f"{reports.port.member_id}/{reports.port.prefix}"
-        self.is_live, self._wanted = False, login.sequence
+        self._key = key_of(reports.port)
+        self.is_live, self.wanted, self.gap_notice = False, login.sequence, ""
         self._saved_index, self._saved_at = core.applied_index, time.monotonic()
-        day, now = core.statistics.trading_day, core.last_seq + 1
-        gone = OuchSessionRecord(
-            "", 0, []
-        )  # an unreadable session cannot be resumed, only replaced
-        found = (
-            core.directory.records.decoded_or(NAMESPACE, self._key, OuchSessionRecord, gone) or gone
-        )
-        kept = found.checkpoints = [one for one in found.checkpoints if one[1] >= core.first_seq]
-        resumes = bool(login.session) or login.sequence > 1
-        history = max(core.feeds.history.fork_starts, default=0)
-        goes_on = bool(kept) and found.history == history
+        self._is_counting_back = False
+        found = read_session(core, self._key)
+        resumes, goes_on = bool(login.session) or login.sequence > 1, found.is_resumable(core)
         if resumes and not (goes_on and login.session.upper() in {"", found.name}):
             raise ClientFault(
                 "NOT_FOUND", "no such session; log in with a blank session and sequence number 1"
             )
-        self.is_new = not resumes and (not goes_on or found.trading_day != day)
-        if self.is_new:  # it starts with what happened since the last connection
-            start = [(1, kept[-1][1] if kept else now)]
-            rows = [row for row in found.adopted if goes_on and row[0] not in found.ended]
-            found = OuchSessionRecord(
-                secrets.token_hex(5).upper(), day, start, history, rows, start[0][1]
-            )
-            found.strict = config.is_on("ouch.strict", core.directory.edition)
-            if config.is_on("ouch.day_events", core.directory.edition):
-                found.days_since, found.start_ns = now, time.time_ns()
+        is_todays = goes_on and found.trading_day == core.statistics.trading_day
+        self.is_new = not resumes and not (is_todays and self._retained(found))
+        if self.is_new:
+            found = self._session_after(found, config)
         elif not found.adopted_since:
-            found.adopted_since, self.is_new = now, True
+            found.adopted_since, self.is_new = core.last_seq + 1, True
         reports.adopted = AdoptedOrders(found.adopted, found.adopted_since, found.ended)
         reports.is_strict, reports.days_since = found.strict, found.days_since
         self.session = found
-        before = [one for one in found.checkpoints if not 0 < login.sequence < one[0]]
-        self.number, self._seq = max(before, default=found.checkpoints[0])
+        self.number, self._seq = found.all_checkpoints[-1]
+
+    def _retained(self, session: OuchSessionRecord) -> list[Checkpoint]:
+        return [one for one in session.all_checkpoints if one.seq >= self._core.first_seq]
+
+    def _session_after(self, former: OuchSessionRecord, config: OuchConfig) -> OuchSessionRecord:
+        """A new session, which starts with what happened since the last connection."""
+        core = self._core
+        seq = now = core.last_seq + 1
+        if former.checkpoints:
+            seq = max(former.undelivered_seq, core.first_seq)
+            if self.wanted and seq > former.undelivered_seq:
+                self._note_gap(f"reports since the last connection to session {former.name}", seq)
+        goes_on = former.is_resumable(core)
+        session = OuchSessionRecord(
+            name=secrets.token_hex(5).upper(),
+            trading_day=core.statistics.trading_day,
+            checkpoints=[Checkpoint(1, seq)],
+            history=max(core.feeds.history.fork_starts, default=0),
+            adopted=[row for row in former.adopted if goes_on and row[0] not in former.ended],
+            adopted_since=seq,
+            strict=config.is_on("ouch.strict", core.directory.edition),
+        )
+        if config.is_on("ouch.day_events", core.directory.edition):
+            session.days_since, session.start_ns = now, time.time_ns()
+        return session
+
+    async def seek(self) -> None:
+        """Go to the wanted message or before it; to the oldest retained one if it is gone.
+
+        Raises BeyondSession or HistoryGone.
+        """
+        session, asked = self.session, self.wanted
+        if not self._retained(session):
+            await self._continue_after_unknown_gap()
+        retained = self._retained(session) or session.all_checkpoints  # else the read fails
+        *earlier, last = session.checkpoints
+        session.checkpoints = [*(one for one in earlier if one in retained), last]
+        self.number, self._seq = retained[-1]
+        if not asked:
+            return
+        self.wanted = max(asked, session.first_number)
+        self.number, self._seq = max(
+            (one for one in retained if one.number <= self.wanted), default=retained[0]
+        )
+        self._is_counting_back = True
+        await self._core.feeds.read_scheduler.read(self._count_back())
+        self._is_counting_back = False
+        if self.wanted == 1 and self.number == session.first_report_number:
+            self.number = 1
+        if asked < session.first_number:
+            seq = max(self._seq, self._core.first_seq)
+            self._note_gap(f"an unknown number of messages from {asked} on", seq)
+        elif asked < self.number:
+            self._note_gap(f"messages {asked} to {self.number - 1}", self._core.first_seq)
+
+    def _count_back(self) -> Iterator[None]:
+        history, reports = self._core.feeds.history, self._reports
+        target = max(self.wanted, self.session.first_report_number)
+        while self.number > target and (starts := _earlier_batches(history, reports, self._seq)):
+            for seq in starts:
+                if self.number <= target:
+                    return
+                count = len(reports.packets(history.batch_at(seq)))
+                self.number, self._seq = self.number - count, seq
+                yield None
+
+    async def _continue_after_unknown_gap(self) -> None:
+        """Number the retained messages as if one were lost, so that none arrives twice."""
+        core, session = self._core, self.session
+        number = max(self.number, session.first_report_number)
+        if self.wanted > number + EVENT_MESSAGES_MAX * (core.last_seq + 1 - self._seq):
+            raise BeyondSession(self.wanted)
+        first_number = max(self.wanted, number) + 1
+        (start,) = await core.feeds.read_scheduler.read(self._find(number + 1, first_number))
+        session.checkpoints, session.counted, session.counted_back = [start], None, None
+        session.first_number, self.is_new = first_number, True
+
+    def _find(self, number: int, target: int) -> Iterator[Checkpoint | None]:
+        """Yields last the batch of message `target`, if the oldest retained one has `number`."""
+        history, seq, login_seq = (
+            self._core.feeds.history,
+            self._core.first_seq,
+            self._core.last_seq,
+        )
+        while number < target and (starts := next_batches(history, self._reports, seq, PAGE)):
+            for start in starts:
+                if start > login_seq:  # the client cannot have received it
+                    yield Checkpoint(target, start)
+                    return
+                batch = history.batch_at(start)
+                count = len(self._reports.packets(batch))
+                if number + count > target:
+                    yield Checkpoint(number, start)
+                    return
+                number, seq = number + count, batch.head.last_seq + 1
+                yield None
+        yield Checkpoint(target, seq)
+
+    def _note_gap(self, missing: str, retained_seq: int) -> None:
+        core = self._core
+        ts_ns = core.feeds.history.batch_at(min(retained_seq, core.last_seq)).head.ts_ns
+        until = datetime.fromtimestamp(ts_ns // NS_PER_S + 1, UTC)
+        self.gap_notice = (
+            f"missing: {missing} (before {until:%Y-%m-%dT%H:%M:%SZ}), which this node no longer "
+            f"keeps; {WHERE_TO_QUERY}"
+        )
 
     async def replay(self) -> AsyncGenerator[list[bytes]]:
         """Pages of packets that end just below `number`, up to the present. Raises HistoryGone."""
@@ -121,34 +232,31 @@ class SequencedStream:
         if self.session.days_since and self.number == 1:
             self.number = 2
             yield [system_event(self.session.start_ns, START_OF_DAY)]
-        while starts := self._next_batches():
+        while starts := next_batches(core.feeds.history, self._reports, self._seq, PAGE):
             if len(starts) <= LAST_BATCHES and core.last_seq - self._seq <= LAST_EVENTS:
                 yield [packet for packets in self._read(starts) for packet in packets]
                 continue
             async for page in core.feeds.read_scheduler.pages(self._read(starts), SLICE_S):
                 yield [packet for packets in page for packet in packets]
 
-    def _next_batches(self) -> list[int]:
-        history = self._core.feeds.history
-        starts = history.member_batches(self._reports.port.member_id, self._seq, PAGE)
-        if since := self.session.days_since:
-            return sorted({*starts, *history.day_ends(max(self._seq, since), PAGE)})[:PAGE]
-        return starts
-
     def _read(self, starts: list[int]) -> Iterator[list[bytes]]:
         for seq in starts:
             batch = self._core.feeds.history.batch_at(seq)
             packets = self._reports.packets(batch)
-            if packets and 0 < self._wanted < self.number + len(packets):  # else only counted
+            if packets and 0 < self.wanted < self.number + len(packets):  # else only counted
                 self._core.directory.require_terms(0, batch.head.first_seq)
             self.number, self._seq = self.number + len(packets), batch.head.last_seq + 1
             yield packets
 
-    def is_checkpoint_due(self, period_s: float) -> bool:
-        """Whether a login would have far to count. Small entries cause one per period at most."""
+    def is_checkpoint_due(self, period_s: float, due_seq: int = 0) -> bool:
+        """Whether the newest is before `due_seq`, or a login would have far to count.
+
+        Small entries cause one per period at most.
+        """
         number, seq = self.session.checkpoints[-1]
         return self.is_live and (
-            self.number - number >= CHECKPOINT_MESSAGES
+            seq < due_seq
+            or self.number - number >= CHECKPOINT_MESSAGES
             or self._core.last_seq - seq >= CHECKPOINT_EVENTS
             or (
                 self._core.applied_index - self._saved_index >= CHECKPOINT_ENTRIES
@@ -160,13 +268,13 @@ class SequencedStream:
         """Store the session with the present position. Raises as `Core.submit`."""
         self._saved_index, self._saved_at = self._core.applied_index, time.monotonic()
         points = self.session.checkpoints
-        position = self.number, self._core.last_seq + 1 if self.is_live else self._seq
-        if position > points[-1]:
-            if position[0] == points[-1][0]:
+        position = Checkpoint(self.number, self._core.last_seq + 1 if self.is_live else self._seq)
+        if self._is_counting_back:
+            self.session.counted_back = position
+        elif position > points[-1]:
+            if position.number == points[-1][0]:
                 points.pop()
             points.append(position)
         if len(points) > CHECKPOINTS_MAX:
             del points[1 : CHECKPOINTS_MAX // 2 : 2]
-        value = msgspec.json.encode(self.session)
-        command = PutRecord(ANY_VERSION, NAMESPACE, self._key, value, secrets.token_hex(12), "ouch")
-        raise_if_refused(await self._core.submit(encode_command(command), 1))
+        await store_session(self._core, self._key, self.session)
