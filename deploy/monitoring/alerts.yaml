@@ -281,7 +281,7 @@ groups:
           runbook: docs/reference/monitoring.md#lockstepperpetuals
       - alert: LockstepCriticalAlarm
         expr: |-
-          exchange_alarm{alarm=~"replay|damage|fairness|fence|shards|mirror"} == 1
+          exchange_alarm{alarm=~"replay|WENT_BACK_IN_TIME_CLIENT|damage|fairness|fence|shards|mirror"} == 1
           or exchange_alarm{alarm=~"NO_PRIMARY|COPIES|REGISTER|LOG_DIFFERS_.*|DISK_STALLED"} == 1
           or lockstep_service_alarm{alarm=~"stalled|shard .*"} == 1
           or lockstep_service_alarm{service="clearing", alarm=~"standstill"} == 1
@@ -296,6 +296,7 @@ groups:
           summary: "A critical alarm has been raised for a minute"
           first_action: |-
             {{- if and (eq $labels.service "") (match "^replay$" $labels.alarm) }}Compare the nodes with `exctl digest`, and rebuild one that differs. Check the host's memory.
+            {{- else if and (eq $labels.service "") (match "^WENT_BACK_IN_TIME_CLIENT$" $labels.alarm) }}Stop trading with `exctl halt --market --reason TEXT`, and keep every data directory: a node that is down may hold the only whole copy. If the client is wrong, `exctl record put history.dismissed CLIENT REASON` ends the alarm.
             {{- else if and (eq $labels.service "") (match "^damage$" $labels.alarm) }}Start every node that may have a copy.
             {{- else if and (eq $labels.service "") (match "^fairness$" $labels.alarm) }}Set them again with `exctl fairness set`.
             {{- else if and (eq $labels.service "") (match "^fence$" $labels.alarm) }}Start `clearing`, or see `exctl clearing status`.

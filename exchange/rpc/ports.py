@@ -273,6 +273,16 @@ class Borrower(Protocol):
         """Have a session returned soon, if it is lent."""
 
 
+class Claims(Protocol):
+    """Takes the positions of clients that are ahead of this node; see `history_claims.py`."""
+
+    def report(self, client: str, claim: str) -> None:
+        """A client has seen something of this history that the log does not have."""
+
+    def check_position(self, client: str, seq: int) -> None:
+        """A client has seen an event that this node does not have, or not yet."""
+
+
 class Core(StatusCore, Protocol):
     """A node's market as its API uses it: submit commands, query, and read feeds.
 
@@ -301,6 +311,10 @@ class Core(StatusCore, Protocol):
     @property
     def feeds(self) -> Projections:
         """Books, trades, executions: all that is made from events to be seen."""
+
+    @property
+    def claims(self) -> Claims:
+        """Raises an alarm if the cluster has gone back in time."""
 
     @property
     def snapshot_index(self) -> int:

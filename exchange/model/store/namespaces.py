@@ -125,6 +125,9 @@ HISTORIES = _add("history", "node", CLOSED)
 """Each Fork, under its `first_seq` in 20 digits. If unreadable, event, execution and trade
 streams from before it are refused, retention waits for consumers from before it, `cluster.given_up`
 starts no history, and no service process starts. Never delete it."""
+DISMISSED_CLAIMS = _add("history.dismissed", "exctl", OPAQUE)
+"""Under a client's name: why its positions raise no `WENT_BACK_IN_TIME_CLIENT`. Delete it once the
+client is corrected."""
 FORMER_TERMS = _add("instrument.former", "node", SKIPPED)
 """If unreadable, earlier trades, order reports, finished orders and ledger entries are refused,
 until it is [repaired](../back-office/former-terms.md#repairing-a-record). A Kafka sink with earlier

@@ -52,6 +52,7 @@ from exchange.node.market.busy_poll import BusyPoll
 from exchange.node.market.deferred_feeds import DeferredFeeds, DeferredTotals, Run, runs_of
 from exchange.node.market.entry_traces import EntryTraces
 from exchange.node.market.gates import AdmissionGates
+from exchange.node.market.history_claims import HistoryClaims
 from exchange.node.market.inbox import CallbackQueue
 from exchange.node.market.leadership import Leadership
 from exchange.node.market.member_rates import MemberRates, metered
@@ -195,6 +196,7 @@ class MarketCore:
         self._log, self._first_commands = parts.log, parts.first_commands
         self._engine = parts.engine
         self.leadership = Leadership(parts.log, identity.endpoint_of)
+        self.claims = HistoryClaims(self, parts.log)
         self._sessions = SessionEnds()
         self._loop = asyncio.get_running_loop()
         self._late = DeferredFeeds(self._fold, on_fault)
@@ -373,6 +375,7 @@ class MarketCore:
         if self.native is not None:
             self.native.close()
         await self._answers.finish()
+        await self.claims.stop()
         self.feeds.close()
         self._totals.settle()
         await self._snapshots.stop()

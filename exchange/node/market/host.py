@@ -530,6 +530,7 @@ class MarketHost:
                 self._check_disk()
                 self._check_clock()
                 self._check_edition()
+                self.core.claims.review()
                 self.alarms.set("risk", self.core.feeds.risk_notices.alarm(time.time_ns()))
                 unreadable = self.core.directory.records.unreadable
                 self.alarms.set("unreadable", alarm_text(unreadable))

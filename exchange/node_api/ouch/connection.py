@@ -51,7 +51,7 @@ from exchange.protocols.ouch import TOKEN_BYTES, OuchPort
 from exchange.rpc.access.access_log import ORIGIN, RequestOrigin
 from exchange.rpc.access.credentials import NodeCredentials
 from exchange.rpc.access.permissions import Permission, require
-from exchange.rpc.access.principal import Principal, member_id_of
+from exchange.rpc.access.principal import Principal, member_id_of, witness_name
 from exchange.rpc.ports import Core
 from exchange.rpc.shutdown import Shutdown
 
@@ -500,6 +500,9 @@ class OuchConnection(asyncio.Protocol):
         except ExchangeError as error:
             if isinstance(error, BeyondSession):
                 self._stream = None  # a checkpoint would mark what it has counted as delivered
+                if login.session:  # else it may mean a session that has ended
+                    claim = f"logs in to OUCH session {login.session.upper()}, whose {error}"
+                    self._core.claims.report(witness_name(self.origin.principal), claim)
             if not self._soup.is_accepted:
                 self.origin.record("refusal", f"username {login.username!r}: {error}")
                 self._write(self._soup.reject(code))

@@ -57,6 +57,14 @@ class Principal(NamedTuple):
 NOBODY = Principal()
 
 
+def witness_name(principal: Principal) -> str:
+    """The name under which a caller may claim that the venue has lost history, or "".
+
+    Investors may not, since anybody can sign up as one.
+    """
+    return "" if principal.account else principal.name
+
+
 def member_id_of(principal: Principal, directory: Directory) -> int:
     """The id of the calling member.
 

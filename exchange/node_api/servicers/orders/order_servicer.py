@@ -19,7 +19,7 @@ from exchange.node_api.session.pending import RESPONSE_BYTES_MAX
 from exchange.node_api.session.session_machine import SessionMachine
 from exchange.node_api.session.submission_batcher import SubmissionBatcher
 from exchange.node_api.session.tail_lane import followed_member_id
-from exchange.rpc.access.principal import member_id_of
+from exchange.rpc.access.principal import member_id_of, witness_name
 from exchange.rpc.call import Call
 from exchange.rpc.market_data.excerpt_stream import ExcerptStream
 from exchange.rpc.ports import Core
@@ -188,6 +188,8 @@ class OrderServicer(OrderQueries):
         core = self._core
         member_id = followed_member_id(request, call, core)
         account_id = self._account_id(member_id, call.principal.account)
+        if request.start_seq - 1 > core.last_seq:
+            core.claims.check_position(witness_name(call.principal), request.start_seq - 1)
         subscribe = partial(
             core.feeds.executions.subscribe,
             member_id,

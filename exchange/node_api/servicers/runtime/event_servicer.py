@@ -16,6 +16,7 @@ from exchange.model.batches.event_scan import Kinds
 from exchange.node_api.gateway_link.listener import LinkListener
 from exchange.node_api.servicers.runtime.event_link_call import serve_event_link
 from exchange.rpc.access.access_log import AccessLog, numbers_in
+from exchange.rpc.access.principal import witness_name
 from exchange.rpc.call import Call
 from exchange.rpc.heartbeats import heartbeat_period_s
 from exchange.rpc.ports import Core
@@ -81,7 +82,7 @@ class EventServicer:
         seq, ts_ns = request.after_seq, request.after_ts_ns
         with core.feeds.events.subscribe() as reader:
             reader.want(mask, request.linger_ms / 1000, max(seq, request.awaited_seq))
-            await self._check_start(reader, seq, ts_ns)
+            await self._check_start(reader, seq, ts_ns, witness_name(call.principal))
             yield self._message(seq, ts_ns, heartbeat=True)
             sent_seq, quiet_until = seq, 0.0
             while not reader.is_closed:
@@ -180,7 +181,9 @@ class EventServicer:
                 self._is_stop_read |= run.stopping  # a reader that stops too has left by now
         raise call.end_of_stream()
 
-    async def _check_start(self, reader: EventReader, seq: int, ts_ns: int) -> None:
+    async def _check_start(self, reader: EventReader, seq: int, ts_ns: int, client: str) -> None:
+        if seq > self._core.last_seq:
+            self._core.claims.check_position(client, seq)
         deadline = time.monotonic() + CATCH_UP_S
         while seq > self._core.last_seq and not reader.is_closed and time.monotonic() < deadline:
             await reader.wait(deadline - time.monotonic())
@@ -188,6 +191,7 @@ class EventServicer:
         history.refuse_start(seq + 1)
         is_kept = seq >= history.first_seq and seq + 1 not in history.fork_starts
         if ts_ns and is_kept and history.batch_at(seq).head.ts_ns != ts_ns:
+            self._core.claims.report(client, f"has seen another event {seq} than the log has")
             raise ClientFault(
                 "HISTORY_DIVERGED",
                 f"event {seq} here is not the one that the reader saw: this is another market, or "
