@@ -11,7 +11,7 @@ from exchange.node_api.ouch import stream
 PRUNED_NODE = (sys.executable, "-m", "chaos.rig.pruned_node")
 PERIOD_S = 0.2
 CHECKPOINT_MESSAGES = 20
-"""An OUCH session can be resumed only from a checkpoint that is not pruned."""
+"""So that OUCH logins count from checkpoints on both sides of what is pruned."""
 
 if __name__ == "__main__":
     pruner.CHECK_PERIOD_S = PERIOD_S

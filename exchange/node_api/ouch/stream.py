@@ -130,7 +130,7 @@ class SequencedStream:
         if former.checkpoints:
             seq = max(former.undelivered_seq, core.first_seq)
             if self.wanted and seq > former.undelivered_seq:
-                self._note_gap(f"reports since the last connection to session {former.name}", seq)
+                self._note_gap(f"any reports since session {former.name} was last connected", seq)
         goes_on = former.is_resumable(core)
         session = OuchSessionRecord(
             name=secrets.token_hex(5).upper(),

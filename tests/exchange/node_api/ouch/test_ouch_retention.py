@@ -146,9 +146,7 @@ async def test_a_new_days_session_says_whether_reports_were_pruned(pruning, miss
     assert again.session != alice.session
     again.send(enter("b"))
     assert [one.kind for one in await again.take(2)] == ["S", "A"]
-    assert [f"connection to session {alice.session}" in x for x in again.debug] == [
-        *map(bool, missed)
-    ]
+    assert [f"since session {alice.session}" in x for x in again.debug] == [*map(bool, missed)]
 
 
 async def test_counting_for_an_absent_member_marks_nothing_as_delivered(pruning):
