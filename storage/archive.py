@@ -16,13 +16,13 @@ import os
 import re
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import filterfalse
 from pathlib import Path
 from typing import Final
 
 from storage.archive_gap import GAP, entry_after_gap, gaps, write_gap
-from storage.child import child_environment
+from storage.child import child_environment, page_damage_in
 from storage.data_directory import LOG_DATABASES, DataDirectory, archive_path, environment_paths
 from storage.durable import PARTIAL
 from storage.env import open_environment
@@ -49,11 +49,16 @@ DELETE_ENTRIES: Final = 4096
 REASON: Final = "archived"
 
 SEGMENT_NAME: Final = re.compile(r"log-(\d+)-(\d+)(?:-\d+)?\.gz")
+_UPLOADER: Final = "storage.remote_archive"
 _NICE: Final = 10  # a tenth of a core under contention; at 19 archiving falls behind
 
 
 class ArchiveError(StorageError):
     """An archive operation failed; the log is unchanged."""
+
+
+class ArchivePageDamage(ArchiveError):
+    """An archive operation has met a damaged page of the log, which the node must repair first."""
 
 
 def archived(directory: Path) -> list[tuple[int, int, Path]]:
@@ -122,9 +127,10 @@ def export_segment(
 class ArchiveChild:
     """Runs archiving, uploads and copies in a subprocess while the node has the directory open."""
 
-    def __init__(self, path: Path) -> None:
-        """Use the data directory at `path`."""
+    def __init__(self, path: Path, on_page_damage: Callable[[str], None] = lambda _: None) -> None:
+        """Use the data directory at `path`, and report a damaged page that a subprocess meets."""
         self._path = path
+        self._on_page_damage = on_page_damage
         self._process: subprocess.Popen[bytes] | None = None
         self._is_stopped = False
 
@@ -140,7 +146,7 @@ class ArchiveChild:
         except OSError as error:
             raise ArchiveError(str(error)) from error
         if any(last < before for _, last, _ in segments):
-            self.run("storage.remote_archive", str(directory), str(before), url, endpoint, region)
+            self.run(_UPLOADER, str(directory), str(before), url, endpoint, region)
 
     def run(self, module: str, *arguments: str, stdin: bytes = b"") -> bytes:
         """Run a module and return its output. Raises ArchiveError."""
@@ -157,7 +163,12 @@ class ArchiveChild:
                 process.kill()
             output, error = process.communicate(stdin)
         if process.returncode:
-            lines = error.decode(errors="replace").strip().splitlines()
+            text = error.decode(errors="replace")
+            uses_lmdb = module != _UPLOADER
+            if uses_lmdb and (damage := page_damage_in(text, process.returncode)):
+                self._on_page_damage(damage)
+                raise ArchivePageDamage(damage)
+            lines = text.strip().splitlines()
             raise ArchiveError(lines[-1] if lines else f"exit status {process.returncode}")
         return output
 

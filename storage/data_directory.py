@@ -27,6 +27,7 @@ from types import TracebackType
 from typing import Final, Self
 
 from storage import events, log_table, meta, snapshots
+from storage.child import page_damage_in
 from storage.disk_room import free_bytes, take_in_ballast, throw_off_ballast
 from storage.durable import fsync_directory, make_directory, write_durably
 from storage.encryption.cipher import Cipher
@@ -101,6 +102,7 @@ class DataDirectory:
         self.archive_path = archive_path(path)
         self._lock = lock
         self._envs = envs
+        self._noted_damage = ""
         log_env, index_env = envs
         self.meta = LmdbMeta(log_env)
         self.meta.items()  # a value with a damaged key would pass for one that was never stored
@@ -187,7 +189,16 @@ class DataDirectory:
     def page_damage(self) -> str:
         """The error of a read or write that met a damaged page; "" if there is none."""
         log_env, index_env = self._envs
-        return log_env.page_damage or index_env.page_damage
+        return log_env.page_damage or index_env.page_damage or self._noted_damage
+
+    def note_page_damage(self, what: str) -> None:
+        """Record damage that only a salvage repairs, as when a child has met it. Any thread."""
+        self._noted_damage = what
+
+    def note_failed_child(self, errors: str, status: int = 0) -> None:
+        """Record the damaged page that a child has met, if any; see `page_damage_in`."""
+        if damage := page_damage_in(errors, status):
+            self.note_page_damage(damage)
 
     def log_bytes(self) -> int:
         """Return the bytes used by the log, its events and the event index."""

@@ -42,7 +42,13 @@ from storage.commit_mark import CommitMark, check_mark, read_mark
 from storage.encryption.cipher import Cipher
 from storage.encryption.keyring import load_cipher, refuse_unfinished_rewrite
 from storage.encryption.records import EncryptedRecords, PlainRecords
-from storage.errors import CorruptionError, DiskFaultError, OutOfResourcesError, StorageError
+from storage.errors import (
+    DAMAGED_PAGE,
+    CorruptionError,
+    DiskFaultError,
+    OutOfResourcesError,
+    StorageError,
+)
 from storage.page_layout import KeyRange, LayoutError, PageLayout
 from storage.pages import DATA_FILE, quick_check, way_out
 from storage.presence import exists
@@ -64,6 +70,9 @@ _CORRUPT_ACTION: Final = "Refused. Run `exctl journal verify`. {}"
 _CORRUPT_ERRORS: Final = (
     LayoutError,
     lmdb.BadTxnError,  # how LMDB reports some of the pages that it rejects
+    lmdb.BadDbiError,  # the record of a named database is not found; no handle is ever closed
+    lmdb.NotFoundError,  # py-lmdb returns a value for an absent or present key of the caller's
+    lmdb.KeyExistsError,
     lmdb.CursorFullError,
     lmdb.CorruptedError,
     lmdb.PageNotFoundError,
@@ -72,6 +81,8 @@ _CORRUPT_ERRORS: Final = (
     lmdb.VersionMismatchError,
     lmdb.IncompatibleError,
 )
+"""How a damaged page shows as an exception. It can also fail an assertion of LMDB, which aborts the
+process, or crash it: see `storage.child` and `exchange.node.repair.restart`."""
 
 
 class LmdbEnv:
@@ -202,10 +213,16 @@ class LmdbEnv:
 
     def corrupt(self, error: BaseException) -> CorruptionError:
         """Translate an LMDB error into a CorruptionError with recovery advice."""
-        if isinstance(error, _CORRUPT_ERRORS):
-            self.page_damage = f"{self.file}: {error}"
+        what = (
+            self.note_page_damage(str(error)) if isinstance(error, _CORRUPT_ERRORS) else str(error)
+        )
         action = _CORRUPT_ACTION.format(way_out(self.path))
-        return CorruptionError(self.file, "", "", what=str(error), action=action)
+        return CorruptionError(self.file, "", "", what=what, action=action)
+
+    def note_page_damage(self, what: str) -> str:
+        """Record that a page is damaged, and return the `what` for the error."""
+        self.page_damage = f"{self.file}: {what}"
+        return f"{what} {DAMAGED_PAGE}"
 
     def close(self) -> None:
         """Close; no transaction may be open."""

@@ -36,6 +36,9 @@ LOG_IS_BEHIND: Final = (
     "good, `exctl journal rebuild-index` continues without them."
 )
 
+DAMAGED_PAGE: Final = "(a damaged page)"
+"""Ends the `what` of an error that only a salvage repairs. A node finds it in a child's output."""
+
 
 class StorageError(Exception):
     """Base class of all storage errors."""

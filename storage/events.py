@@ -140,9 +140,14 @@ class LmdbEventStore:
         `last_seq + 1` when there is none. Raises CorruptionError.
         """
         seqs = range(self._first_seq, self._last_seq + 1) if self._last_seq else range(1, 1)
-        return seqs.start + bisect_left(
-            seqs, log_index, key=lambda seq: self.read_from(seq, 1)[0].log_index
-        )
+        try:
+            return seqs.start + bisect_left(
+                seqs, log_index, key=lambda seq: self.read_from(seq, 1)[0].log_index
+            )
+        except EntryNotFoundError as error:
+            if self._env.readonly or error.wanted < self._first_seq:
+                raise  # pruned meanwhile
+            raise self._missing(error.wanted) from error
 
     def scan_index(
         self, prefix: bytes, *, start: bytes | None = None, limit: int, reverse: bool = False
@@ -244,8 +249,7 @@ class LmdbEventStore:
             if seq < self._first_seq:
                 raise self._not_found(seq)  # dropped since the caller's check
             if not batch.first_seq <= seq <= batch.last_seq:
-                what = f"the batch that holds seq {seq} is missing"
-                raise corruption(self._env.file, DATABASE, f"seq {seq}", what)
+                raise self._missing(seq)
             yield batch
             seq = batch.last_seq + 1
             more = cursor.next()
@@ -288,6 +292,10 @@ class LmdbEventStore:
             return decode_index(body)
         except ValueError as error:
             raise corruption(self._env.file, INDEX_DATABASE, name, str(error)) from error
+
+    def _missing(self, seq: int) -> CorruptionError:
+        what = f"the batch that holds seq {seq} is missing"
+        return corruption(self._env.file, DATABASE, f"seq {seq}", what)
 
     def _not_found(self, seq: int) -> EntryNotFoundError:
         return EntryNotFoundError("event seq", seq, first=self._first_seq, last=self._last_seq)

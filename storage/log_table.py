@@ -445,7 +445,8 @@ class LogTable:
             dropped, _ = read_base(self._env, txn)  # the owning process may have pruned the log
         if not max(self._base[0], dropped) < index <= self._last_index:
             return self._not_found(index, dropped)  # dropped while a scan was under way
-        return corruption(self._env.file, DATABASE, f"index {index}", "the entry is missing")
+        what = self._env.note_page_damage("the entry is missing")
+        return corruption(self._env.file, DATABASE, f"index {index}", what)
 
     def _not_found(self, index: int, dropped: int = 0) -> EntryNotFoundError:
         first = max(self.first_index, dropped + 1)

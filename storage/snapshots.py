@@ -270,8 +270,10 @@ class LmdbSnapshotStore:
         for index in reversed(self._indexes()):
             try:
                 return self.check(index)
-            except CorruptionError, EntryNotFoundError:
-                continue  # corrupt, or deleted concurrently in favour of newer ones
+            except EntryNotFoundError:
+                continue  # deleted concurrently in favour of newer ones
+            except CorruptionError:
+                self.has_damage = True
         return None
 
     def all_sound(self) -> _Infos:

@@ -102,6 +102,7 @@ class SnapshotFollower:
         except (CaptureLost, StorageError, OSError, msgspec.DecodeError) as error:
             level = logging.INFO if child.why_killed else logging.WARNING
             log.log(level, "the snapshot follower gave no snapshot: %s", child.why_killed or error)
+            self._data.note_failed_child(str(error))  # no status: the engine can crash it too
             return None
         finally:
             child.kill("it was canceled")

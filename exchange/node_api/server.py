@@ -255,7 +255,9 @@ class NodeApiServer:
                 "ShardTransferService": ShardTransferServicer(core, shards),
             },
             HealthScope.READING: {
-                "BackupService": BackupServicer(self._config, credentials.secret_box.path),
+                "BackupService": BackupServicer(
+                    self._config, credentials.secret_box.path, core.on_failed_child
+                ),
                 "DarkService": DarkServicer(core, heartbeat_s=heartbeat_s),
                 "EventService": self._events,
                 "LedgerService": LedgerServicer(core),

@@ -291,6 +291,7 @@ class Core(StatusCore, Protocol):
 
     on_batch: Callable[[EventBatch], None] | None
     is_batch_awaited: Callable[[], bool]
+    on_failed_child: Callable[[str, int], None]
 
     @property
     def latencies(self) -> Latencies:

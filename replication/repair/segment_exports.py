@@ -24,7 +24,7 @@ class SegmentExports:
 
     def __init__(self, data: DataDirectory) -> None:
         self._data = data
-        self._child = ArchiveChild(data.path)
+        self._child = ArchiveChild(data.path, data.note_page_damage)
         self._worker = ThreadPoolExecutor(1, "archive-export")
         self._exports: dict[str, tuple[MissingRange, Future[bytes]]] = {}
 

@@ -155,6 +155,8 @@ class MarketCore:
 
     host_facts: Callable[[], HostFacts] = HostFacts
 
+    on_failed_child: Callable[[str, int], None] = staticmethod(lambda *_: None)
+
     last_deposition: Callable[[], Awaitable[Deposition | None]] = staticmethod(no_deposition)
 
     def __init__(
@@ -196,7 +198,6 @@ class MarketCore:
         self._log, self._first_commands = parts.log, parts.first_commands
         self._engine = parts.engine
         self.leadership = Leadership(parts.log, identity.endpoint_of)
-        self.claims = HistoryClaims(self, parts.log)
         self._sessions = SessionEnds()
         self._loop = asyncio.get_running_loop()
         self._late = DeferredFeeds(self._fold, on_fault)
@@ -239,6 +240,7 @@ class MarketCore:
             delays=self._sequencer.delays,
             is_traced=lambda: self.traces is not None,
         )
+        self.claims = HistoryClaims(self, parts.log)
         self.commands_by_path = {"native": 0, "python": 0}
         self._native_ts_ns = 0
         self._readers_review: asyncio.TimerHandle | None = None

@@ -259,6 +259,7 @@ class MarketHost:
         core.snapshots.follower = self._snapshot_follower(core, self._capacity)
         core.snapshots.newest_index = report.snapshot_index
         core.scrubbed_s = lambda: self.scrub.finished_s
+        core.on_failed_child = data.note_failed_child
         core.host_facts = partial(self._host_facts, core)
         core.resumed_ns = self._suspension.resumed_ns
         core.last_deposition = self._last_deposition

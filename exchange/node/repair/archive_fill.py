@@ -55,7 +55,7 @@ class ArchiveFiller:
     ) -> None:
         self._config, self._data = config, data
         self._peers, self._ask, self._alarm = peers, ask, alarm
-        self._child = ArchiveChild(data.path)
+        self._child = ArchiveChild(data.path, data.note_page_damage)
         self._has_skipped = asyncio.Event()
         self._missing: MissingRange | None = None
         self._peers_without: set[str] = set()

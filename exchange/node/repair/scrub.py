@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import re
-import signal
 import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator
@@ -19,7 +18,7 @@ from exchange.config.node_config import ScrubConfig
 from exchange.node.repair.history import count_repairs, record_repair
 from exchange.node.repair.restart import request_repair
 from storage.archive_gap import GAP
-from storage.child import child_environment
+from storage.child import CRASHES, child_environment
 from storage.data_directory import DataDirectory
 from storage.log_records import last_hole
 from storage.pages import DATA_FILE
@@ -32,7 +31,6 @@ if TYPE_CHECKING:
 
 FIRST_PASS_S: Final = 300.0
 LOOK_PERIOD_S: Final = 0.5
-_CRASHES: Final = {-signal.SIGSEGV, -signal.SIGBUS, -signal.SIGABRT}
 
 
 class Scrubber:
@@ -176,7 +174,7 @@ class Scrubber:
         finally:
             if child.returncode is None:
                 child.kill()
-        if status in _CRASHES:
+        if status in CRASHES:
             faults[path] = StorageFault(path, "", "", "a damaged page crashed the check", "")
         elif status and not any(Path(file).name == DATA_FILE for file in faults):
             raise OSError(f"the check ended with status {status}; the node's log has its output")

@@ -153,12 +153,14 @@ def exports(tmp_path, monkeypatch):
     """A node with entries 3 to 5 in its archive and 10 to 20 in its log."""
     pool, child = InlineExecutor(), mock.Mock(**{"run.return_value": b"12345678"})
     monkeypatch.setattr(segment_exports, "ThreadPoolExecutor", pool)
-    monkeypatch.setattr(segment_exports, "ArchiveChild", lambda _: child)
+    monkeypatch.setattr(segment_exports, "ArchiveChild", lambda *_: child)
     monkeypatch.setattr(segment_exports, "PART_BYTES", 4)
     for name in ("log-1-1.gz", "log-3-5.gz"):
         (tmp_path / name).touch()
     journal = SimpleNamespace(first_index=10, last_index=20)
-    data = SimpleNamespace(path=tmp_path, archive_path=tmp_path, journal=journal, meta={})
+    data = SimpleNamespace(
+        path=tmp_path, note_page_damage=pytest.fail, archive_path=tmp_path, journal=journal, meta={}
+    )
     server = segment_exports.SegmentExports(data)
     return SimpleNamespace(server=server, pool=pool, child=child, meta=data.meta)
 

@@ -6,7 +6,7 @@ import asyncio
 import shutil
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -26,10 +26,17 @@ PART_BYTES: Final = 1 << 20
 class BackupServicer:
     """The gRPC servicer that streams a backup of this node to another host.
 
-    A child makes the backup: a process can open LMDB only once.
+    A child makes the backup: a process can open LMDB only once. `on_failed_child` gets its stderr
+    and exit status, which may show a damaged page.
     """
 
-    def __init__(self, config: NodeConfig, secrets_key: Path) -> None:
+    def __init__(
+        self,
+        config: NodeConfig,
+        secrets_key: Path,
+        on_failed_child: Callable[[str, int], None] = lambda *_: None,
+    ) -> None:
+        self._on_failed_child = on_failed_child
         self._staging = Path(config.data_dir) / STAGING
         self._command = [sys.executable, "-P", "-m", "exchange.node.backup.export"]
         self._command += [config.data_dir, str(self._staging), str(secrets_key)]
@@ -61,6 +68,7 @@ class BackupServicer:
         finally:
             child.kill()
         if child.returncode:
+            self._on_failed_child(errors, child.returncode)
             raise OSError(errors.strip()[-1000:] or f"exit status {child.returncode}")
 
     def _messages(self) -> Iterator[pb.ReadBackupResponse]:
