@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from chaos.rig.pruned_node import PRUNED_NODE
@@ -53,6 +55,32 @@ async def test_every_node_restarts_for_its_repair_without_a_pause(tmp_path, layo
         await roles(cluster)
         await trade(cluster.endpoints, [ORDERS])
         assert copy_alarms() == before
+
+
+async def test_a_standby_repairs_a_page_on_which_lmdb_aborts_its_pruning(tmp_path):
+    tables = {"snapshots": {"keep": 1}, "retention": {"bytes": 1}}
+    async with traded(tmp_path, tables, serve=PRUNED_NODE) as cluster:
+        await trade(cluster.endpoints, range(ORDERS, 3 * ORDERS))
+        await roles(cluster)
+        await kill_all(cluster)
+        (record,) = {checkpointed(cluster.processes[one], ORDERS) for one in cluster.data_names}
+        cluster.start()
+        _, standby = await roles(cluster)
+        with (standby.data_dir / "log/data.mdb").open("r+b") as file:
+            content = file.read()
+            for found in re.finditer(re.escape(record), content):
+                file.seek(found.start() // 4096 * 4096)
+                file.write(bytes(4096))
+        async with AsyncClient(standby.endpoint, operator="test", followers=True) as client:
+            await client.create_snapshot()
+        await said(standby, "Assertion 'IS_LEAF(mp)' failed")
+        await said(standby, "entries before 3")
+        assert (standby.data_dir / "log/data.mdb.damaged").exists()
+        assert "alarm retention" not in standby.last_output(10**6)
+        await roles(cluster)
+        await trade(cluster.endpoints, [3 * ORDERS])
+        standby.stop()
+        assert verify(standby.data_dir).ok
 
 
 async def test_an_operator_lets_retention_pass_an_entry_without_a_copy(tmp_path):

@@ -24,9 +24,10 @@ from exchange.feeds.index.event_index import EventIndex
 from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.node.data.retention import first_kept, held_for_consumers
 from exchange.sequencer.ports import ReplicatedLog
-from storage.archive import ArchiveChild, ArchiveError, expire
+from storage.archive import ArchiveChild, ArchiveError, ArchivePageDamage, expire
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError
+from storage.log_table import DATABASE
 
 log = logging.getLogger("lockstep.node")
 
@@ -96,10 +97,11 @@ class Pruner:
         self._history = history
         self._alarm = alarm
         self._on_fault = on_fault
-        self._archive = ArchiveChild(data.path)
+        self._archive = ArchiveChild(data.path, data.note_page_damage)
         self._worker = ThreadPoolExecutor(1, "pruner")
         self._task: asyncio.Task[None] | None = None
         self._held_at = 0  # where the log began when it was to be pruned and did not let go
+        self._damaged_before: set[int] = set()  # the damaged entries at the last failure
 
     def start(self) -> None:
         """Look now, and from now on."""
@@ -123,15 +125,14 @@ class Pruner:
             try:
                 await self.prune()
             except (ArchiveError, CorruptionError) as error:
-                why = await self._do(self._damage_in_the_way) or error
-                log.warning("the log keeps its old entries: %s", why)
-                self._report(f"the log cannot be kept within [retention]: {why}")
+                await self._report_failure(error)
             except UnreadableRecord as error:
                 self._report(f"the log is kept for a consumer from before a fork: {error}")
             except Exception as error:  # outermost: of this task; a failed write stops the node
                 self._on_fault(error)
                 return
             else:
+                self._damaged_before = set()
                 is_held = 0 < self._held_at == held_before  # since the last look: not for a moment
                 self._report(FOLLOWER_BEHIND.format(self._held_at) if is_held else "")
             await asyncio.sleep(CHECK_PERIOD_S)
@@ -161,6 +162,20 @@ class Pruner:
         while await _rested(await self._history.forget_some(seq), FORGET_PAUSES):
             pass
         await self._do(self._bound_archive)
+
+    async def _report_failure(self, error: ArchiveError | CorruptionError) -> None:
+        """Damage that the node is about to repair is left to the alarm `damage`."""
+        data, is_page = self._data, isinstance(error, ArchivePageDamage)
+        why = ("" if is_page else await self._do(self._damage_in_the_way)) or error
+        log.warning("the log keeps its old entries: %s", why)
+        damaged, damaged_before = data.journal.damaged.copy(), self._damaged_before
+        self._damaged_before = damaged
+        # Peers can replace an entry while the node runs. All else takes a salvage.
+        if isinstance(error, CorruptionError) and not (error.database == DATABASE and damaged):
+            data.note_page_damage(f"{error.file}: {error.what}")
+            is_page = True
+        is_repairable = is_page or (damaged and not damaged & damaged_before)
+        self._report("" if is_repairable else f"the log cannot be kept within [retention]: {why}")
 
     # Only the archive's process has met it so far. This read also starts the repair from peers.
     def _damage_in_the_way(self) -> str:
