@@ -273,6 +273,16 @@ class Borrower(Protocol):
         """Have a session returned soon, if it is lent."""
 
 
+class Claims(Protocol):
+    """Takes the positions of clients that are ahead of this node; see `history_claims.py`."""
+
+    def report(self, client: str, claim: str) -> None:
+        """A client has seen something of this history that the log does not have."""
+
+    def check_position(self, client: str, seq: int) -> None:
+        """A client has seen an event that this node does not have, or not yet."""
+
+
 class Core(StatusCore, Protocol):
     """A node's market as its API uses it: submit commands, query, and read feeds.
 
@@ -281,6 +291,7 @@ class Core(StatusCore, Protocol):
 
     on_batch: Callable[[EventBatch], None] | None
     is_batch_awaited: Callable[[], bool]
+    on_failed_child: Callable[[str, int], None]
 
     @property
     def latencies(self) -> Latencies:
@@ -301,6 +312,14 @@ class Core(StatusCore, Protocol):
     @property
     def feeds(self) -> Projections:
         """Books, trades, executions: all that is made from events to be seen."""
+
+    @property
+    def claims(self) -> Claims:
+        """Raises an alarm if the cluster has gone back in time."""
+
+    @property
+    def snapshot_index(self) -> int:
+        """Log index of this node's newest snapshot; 0 if it has none."""
 
     @property
     def role(self) -> str:

@@ -52,6 +52,7 @@ from exchange.node.market.busy_poll import BusyPoll
 from exchange.node.market.deferred_feeds import DeferredFeeds, DeferredTotals, Run, runs_of
 from exchange.node.market.entry_traces import EntryTraces
 from exchange.node.market.gates import AdmissionGates
+from exchange.node.market.history_claims import HistoryClaims
 from exchange.node.market.inbox import CallbackQueue
 from exchange.node.market.leadership import Leadership
 from exchange.node.market.member_rates import MemberRates, metered
@@ -154,6 +155,8 @@ class MarketCore:
 
     host_facts: Callable[[], HostFacts] = HostFacts
 
+    on_failed_child: Callable[[str, int], None] = staticmethod(lambda *_: None)
+
     last_deposition: Callable[[], Awaitable[Deposition | None]] = staticmethod(no_deposition)
 
     def __init__(
@@ -237,6 +240,7 @@ class MarketCore:
             delays=self._sequencer.delays,
             is_traced=lambda: self.traces is not None,
         )
+        self.claims = HistoryClaims(self, parts.log)
         self.commands_by_path = {"native": 0, "python": 0}
         self._native_ts_ns = 0
         self._readers_review: asyncio.TimerHandle | None = None
@@ -351,6 +355,11 @@ class MarketCore:
         return self._snapshots
 
     @property
+    def snapshot_index(self) -> int:
+        """Log index of this node's newest snapshot; 0 if it has none."""
+        return self._snapshots.newest_index
+
+    @property
     def pending_commands(self) -> int:
         """Commands admitted and not yet answered."""
         return self._committer.pending_commands
@@ -368,6 +377,7 @@ class MarketCore:
         if self.native is not None:
             self.native.close()
         await self._answers.finish()
+        await self.claims.stop()
         self.feeds.close()
         self._totals.settle()
         await self._snapshots.stop()

@@ -62,6 +62,7 @@ from exchange.node.repair.scrub import Scrubber
 from exchange.node.snapshot_follower import SnapshotFollower
 from exchange.node_api.cluster_ports import ClusterControl
 from exchange.node_api.forwarding.ports import Peers
+from exchange.node_api.ouch.checkpoints import first_needed_seq
 from exchange.node_api.ouch.connection import commands_per_turn
 from exchange.node_api.server import NodeApiServer
 from exchange.node_api.servicers.runtime.runtime_servicer import consumer_positions
@@ -260,7 +261,9 @@ class MarketHost:
             core.traces = EntryTraces(self._traces)
         self._capacity = CapacityWatch(core, pace, limits.memory_bytes)
         core.snapshots.follower = self._snapshot_follower(core, self._capacity)
+        core.snapshots.newest_index = report.snapshot_index
         core.scrubbed_s = lambda: self.scrub.finished_s
+        core.on_failed_child = data.note_failed_child
         core.host_facts = partial(self._host_facts, core)
         core.resumed_ns = self._suspension.resumed_ns
         core.last_deposition = self._last_deposition
@@ -430,6 +433,7 @@ class MarketHost:
             alarm=partial(self.alarms.set, "retention"),
             node_name=self.config.node_name,
             consumers=lambda: consumer_positions(self.core.directory.records),
+            hold_events=partial(first_needed_seq, self.core) if self.config.ouch.listen else None,
             on_fault=self._around.on_fault,
             floor=filler.floor if filler else None,
             peers_snapshot=filler.peers_snapshot if filler else None,
@@ -538,6 +542,7 @@ class MarketHost:
                 self._check_disk()
                 self._check_clock()
                 self._check_edition()
+                self.core.claims.review()
                 self.alarms.set("risk", self.core.feeds.risk_notices.alarm(time.time_ns()))
                 unreadable = self.core.directory.records.unreadable
                 self.alarms.set("unreadable", alarm_text(unreadable))

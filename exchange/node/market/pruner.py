@@ -30,10 +30,11 @@ from exchange.node.data.retention import (
     held_for_consumers,
 )
 from exchange.sequencer.ports import ReplicatedLog
-from storage.archive import ArchiveChild, ArchiveError, expire
+from storage.archive import ArchiveChild, ArchiveError, ArchivePageDamage, expire
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError
 from storage.event_floor import EventFloor
+from storage.log_table import DATABASE
 
 log = logging.getLogger("lockstep.node")
 
@@ -79,6 +80,7 @@ class Pruner:
         consumers: gives the last event that each registered consumer has stored.
         floor: is raised before events go; by default that of `data`.
         peers_snapshot: gives the entry of the oldest snapshot on another node; 0 = not known.
+        hold_events: lowers the first event to keep to the one that OUCH sessions need.
     """
 
     def __init__(
@@ -94,9 +96,11 @@ class Pruner:
         consumers: Callable[[], Mapping[str, int]] = dict,
         floor: EventFloor | None = None,
         peers_snapshot: Callable[[], Awaitable[int]] | None = None,
+        hold_events: Callable[[int], int] | None = None,
     ) -> None:
         self._floor = floor or EventFloor(data.meta)
         self._peers_snapshot = peers_snapshot
+        self._hold_events = hold_events
         self._node_name = node_name
         self._consumers = consumers
         self._consumer_alarm = ""
@@ -106,10 +110,11 @@ class Pruner:
         self._history = history
         self._alarm = alarm
         self._on_fault = on_fault
-        self._archive = ArchiveChild(data.path)
+        self._archive = ArchiveChild(data.path, data.note_page_damage)
         self._worker = ThreadPoolExecutor(1, "pruner")
         self._task: asyncio.Task[None] | None = None
         self._held_at = 0  # where the log began when it was to be pruned and did not let go
+        self._damaged_before: set[int] = set()  # the damaged entries at the last failure
 
     def start(self) -> None:
         """Look now, and from now on."""
@@ -133,15 +138,14 @@ class Pruner:
             try:
                 await self.prune()
             except (ArchiveError, CorruptionError) as error:
-                why = await self._do(self._damage_in_the_way) or error
-                log.warning("the log keeps its old entries: %s", why)
-                self._report(f"the log cannot be kept within [retention]: {why}")
+                await self._report_failure(error)
             except UnreadableRecord as error:
                 self._report(f"the log is kept for a consumer from before a fork: {error}")
             except Exception as error:  # outermost: of this task; a failed write stops the node
                 self._on_fault(error)
                 return
             else:
+                self._damaged_before = set()
                 is_held = 0 < self._held_at == held_before  # since the last look: not for a moment
                 self._report(FOLLOWER_BEHIND.format(self._held_at) if is_held else "")
             await asyncio.sleep(CHECK_PERIOD_S)
@@ -166,6 +170,8 @@ class Pruner:
                 break  # the log wants to keep the rest for now
             log.info("entries before %d are in %s", stop, self._data.archive_path)
         seq = await self._history.first_seq_from(min(kept, self._log.first_index))
+        if self._hold_events and seq > oldest_seq:
+            seq = self._hold_events(seq)
         if seq > oldest_seq:
             await self._do(self._floor.raise_to, seq)
             while await _rested(await self._history.forget_some(seq), FORGET_PAUSES):
@@ -187,6 +193,20 @@ class Pruner:
         if is_due and self._peers_snapshot and await self._do(first_needed, data) <= older.stop:
             kept = min(kept, await self._peers_snapshot() + 1)
         return kept if kept < older.stop else await self._do(first_kept, data, limits)
+
+    async def _report_failure(self, error: ArchiveError | CorruptionError) -> None:
+        """Damage that the node is about to repair is left to the alarm `damage`."""
+        data, is_page = self._data, isinstance(error, ArchivePageDamage)
+        why = ("" if is_page else await self._do(self._damage_in_the_way)) or error
+        log.warning("the log keeps its old entries: %s", why)
+        damaged, damaged_before = data.journal.damaged.copy(), self._damaged_before
+        self._damaged_before = damaged
+        # Peers can replace an entry while the node runs. All else takes a salvage.
+        if isinstance(error, CorruptionError) and not (error.database == DATABASE and damaged):
+            data.note_page_damage(f"{error.file}: {error.what}")
+            is_page = True
+        is_repairable = is_page or (damaged and not damaged & damaged_before)
+        self._report("" if is_repairable else f"the log cannot be kept within [retention]: {why}")
 
     # Only the archive's process has met it so far. This read also starts the repair from peers.
     def _damage_in_the_way(self) -> str:

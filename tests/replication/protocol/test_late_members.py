@@ -58,7 +58,7 @@ def crash(lab, name):
     lab.restart(name)
 
 
-@pytest.mark.promise("reference/cluster.md", "A node that runs but cannot serve")
+@pytest.mark.promise("reference/cluster.md", "A late standby leaves the in-sync set")
 def test_a_late_member_leaves_with_an_alarm_and_waits_longer_before_each_return():
     lab = three()
     for wait_s in (5, 10, 15):

@@ -44,7 +44,7 @@ def test_a_failover_lists_one_node_only_if_one_copy_is_enough(nodes, mode, down,
     assert "".join(run_until_a_takeover(lab).in_sync) == in_sync
 
 
-@pytest.mark.promise("handbook/alerts.md", "No node leads")
+@pytest.mark.promise("handbook/alerts.md", "Any two of three nodes elect a primary")
 def test_the_old_primary_leads_again_when_its_successor_dies_on_taking_over():
     lab = Lab("a", "b", "c", mode="pause").settle()
     lab.kill("c")
@@ -132,7 +132,7 @@ def two_go_back(written_since):
     return lab
 
 
-@pytest.mark.promise("reference/backup.md", "If the nodes were started anyway")
+@pytest.mark.promise("reference/backup.md", "A node with a longer history keeps it")
 @pytest.mark.parametrize(("written_since", "pruned"), [(0, 0), (3, 0), (40, 0), (40, 20)])
 def test_a_peer_with_a_longer_history_raises_an_alarm_and_keeps_its_log(written_since, pruned):
     lab = two_go_back(written_since)
