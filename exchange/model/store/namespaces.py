@@ -131,8 +131,9 @@ until it is [repaired](../back-office/former-terms.md#repairing-a-record). A Kaf
 events to send stops."""
 OUCH_SESSIONS = _add("ouch.session", "node", CLOSED, DISK_FULL_PUT)
 """If unreadable, the session cannot be resumed. Log in to a new one."""
-SESSION_SCOPES = _add("fix.scope", "fix", OPAQUE, DISK_FULL_PUT)
-"""Lists each member's session scopes, under `MEMBER_ID/SCOPE`."""
+SESSION_SCOPES = _add("fix.scope", "fix", SKIPPED, DISK_FULL_PUT)
+"""Under `MEMBER_ID/SCOPE`: the checkpoint of a FIX session, for a gateway that has lost its store.
+If unreadable, such a gateway repeats no report, and says so in a News."""
 LEASES = _add("runtime.lease", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)
 """If unreadable, it counts as held, and expires."""
 CONSUMERS = _add("runtime.consumer", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)

@@ -104,6 +104,8 @@ class FixSession:
         self.state = AWAITING_LOGON
         self.heartbeat_s = 0
         self.close_reason = ""
+        self.was_logged_out = False  # by the counterparty
+        self._unkept_count = 0
         self.on_message: Callable[[FixMessage], None] = lambda _: None
         self.on_output: Callable[[], None] = lambda: None
         self._clock = clock
@@ -140,6 +142,13 @@ class FixSession:
         text = self._emit(msg_type, body)
         if resend:
             self.journal.keep(self.journal.next_out - 1, text)
+        else:
+            self._unkept_count += 1
+
+    @property
+    def kept_count(self) -> int:
+        """A count that grows with each message that is kept for resending, and with no other."""
+        return self.journal.next_out - self._unkept_count
 
     def business_reject(self, message: FixMessage, reason: int, text: str, ref: str = "") -> None:
         """Answer with a BusinessMessageReject (j)."""
@@ -276,6 +285,7 @@ class FixSession:
             self._on_logon(message, seq)
         elif msg_type == "5":
             self._consume(seq)
+            self.was_logged_out = self.state is ACTIVE
             self.logout()
             self.close(message.get(58, "logout"))
         else:
@@ -444,6 +454,7 @@ class FixSession:
         self._send_admin("A", *sorted(body, key=lambda field: field[0] not in HEADER))
 
     def _send_admin(self, msg_type: str, *body: Field) -> None:
+        self._unkept_count += 1
         self.journal.log("out", parse(self._emit(msg_type, fields(*body))).redacted())
 
     def _emit(self, msg_type: str, body: str) -> str:

@@ -21,16 +21,15 @@ from exchange.services.fix.application.execution_reports.shared_feeds import Mem
 from exchange.services.fix.application.instruments.listings import ListingResolver
 from exchange.services.fix.application.native_path.shared import NativePath
 from exchange.services.fix.application.peer import FixLogin, FixPeer, newest_seq
+from exchange.services.fix.checkpoints import STAFF, SessionCheckpoints
 from exchange.services.fix.config import Config, SessionConfig
 from exchange.services.fix.lost_orders import LostOrderFinder, settle_gap
 from exchange.services.fix.schedule import FixSessionSchedule
-from exchange.services.fix.store import OUTDATED, TOO_LOW, SessionStore, StoredJournal
+from exchange.services.fix.store import OUTDATED, RECOVER, TOO_LOW, SessionStore, StoredJournal
 from exchange.services.runtime import Context, Permission, Principal, Shard, require
 from exchange.services.runtime.peers.margin_feed import MarginFeed
 
 PRUNE_EVERY_S = 3600
-STAFF = "staff:"
-"""Prefixed to a member's name to form the owner of a staff drop copy. No member has such a name."""
 
 
 class FixGateway:
@@ -120,9 +119,10 @@ class FixGateway:
         for shard_number, seq in user.event_seqs.items():
             if shard_number and seq and not journal.position(shard_number):
                 journal.advance(shard_number, seq)
+        seq = whole_number(logon.get(34, "")) or 0
         if _is_first_logon_of_window(journal.reset_s, user):
             journal.reset()
-        elif not resets and journal.notes(OUTDATED):
+        elif not resets and (journal.notes(OUTDATED) or self._is_behind(journal, member, seq)):
             # Going on would ask for lost orders again, and would give new reports sequence numbers
             # that the client has already read.
             raise LogonRefusedError(
@@ -130,8 +130,21 @@ class FixGateway:
                 "log on with ResetSeqNumFlag=Y"
             )
         elif not resets and self._ctx.config.of(comp_id).guard_resets:
-            _guard_reset(journal, whole_number(logon.get(34, "")) or 0)
+            _guard_reset(journal, seq)
         return journal
+
+    def _is_behind(self, journal: StoredJournal, owner: str, logon_seq: int) -> bool:
+        """Whether a Logon continues a sequence that the log knows of, and the store lacks."""
+        if logon_seq <= journal.next_in:
+            return False
+        checkpoints = self.checkpoints(owner, journal.comp_id)
+        if journal.notes(RECOVER) and checkpoints.traces():
+            return True
+        return any(checkpoints.is_ahead_of(journal, shard) for shard in self._ctx.shards)
+
+    def checkpoints(self, owner: str, comp_id: str) -> SessionCheckpoints:
+        """A stored session's checkpoints in the log."""
+        return SessionCheckpoints(self._ctx, self.store.id, owner, comp_id)
 
     def application(
         self, user: FixLogin, session: FixSession, connection: FixConnection

@@ -23,6 +23,10 @@ async def run(ctx: Context[Config]) -> None:
     """Accept FIX sessions until cancelled."""
     from exchange.api.v1.fix_service_pb2 import DESCRIPTOR
     from exchange.services.fix.buffered_store import BufferedStore, refuse_unapplied
+    from exchange.services.fix.checkpoints import (
+        note_uncheckpointed_loss,
+        write_missing_checkpoints,
+    )
     from exchange.services.fix.gateway import FixGateway
     from exchange.services.fix.restores import RestoreWatch
     from exchange.services.fix.servicer import FixServicer
@@ -49,7 +53,9 @@ async def run(ctx: Context[Config]) -> None:
             gateway.native.forget_templates()
 
     with closing(store):
-        if exists(marker := ctx.data_dir / RESTORED_FILE) or BEHIND in database.marks:
+        went_back = exists(marker := ctx.data_dir / RESTORED_FILE) or BEHIND in database.marks
+        note_uncheckpointed_loss(ctx, store, went_back=went_back)
+        if went_back:
             store.mark_outdated()
             await ctx.notice(
                 "the store is from a backup, or went back; sessions must reset their numbers"
@@ -67,6 +73,7 @@ async def run(ctx: Context[Config]) -> None:
         listener = ctx.listen(ctx.config.listen, usual_port=9878)
         await ctx.serve_grpc(DESCRIPTOR.services_by_name["FixService"], FixServicer(gateway))
         ctx.spawn(gateway.prune())
+        ctx.spawn(write_missing_checkpoints(ctx, store))
         ctx.spawn(follow_edition(gateway))
         ctx.spawn(store.maintain())
         _shorten_time_slice(ctx)

@@ -22,6 +22,7 @@ class FixServicer:
 
     def __init__(self, gateway: FixGateway) -> None:
         self._store = gateway.store
+        self._checkpoints = gateway.checkpoints
         self._acceptor = gateway.acceptor
         self._lost_orders = gateway.lost_orders
 
@@ -37,9 +38,10 @@ class FixServicer:
         name = request.comp_id
         while await self._acceptor.disconnect(name, "the operator is resetting the session"):
             pass  # a client may log on again at once
-        self._row(name)
+        row = self._row(name)
         if request.forget:
             self._store.delete(name)
+            await self._checkpoints(row.member, name).forget()
             return pb.ResetFixSessionResponse()
         journal = self._lost_orders.open(name)
         next_in, next_out = request.next_in or journal.next_in, request.next_out or journal.next_out

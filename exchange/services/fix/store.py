@@ -57,6 +57,12 @@ OUTDATED = "outdated"
 
 Under the name "", it says that the store may also have lost whole sessions.
 """
+RECOVER = "recover"
+"""The topic of a note that the log may know more about a session: the store is new or went back."""
+UNRECOVERED = "unrecovered"
+"""The topic of the notes that it becomes at a logon: one for each shard, until that is checked."""
+NEW_SESSION = 2
+"""The value of those notes if the store has no earlier state of the session."""
 TOO_LOW = "too_low"
 """The topic of a note with the sequence number of the last Logon that was refused as too low."""
 SENDS_AHEAD = "sends_ahead"
@@ -190,6 +196,11 @@ class SessionStore:
         self._written = 0
         self._checkpoint_due = asyncio.Event()
         self._connection: sa.PoolProxiedConnection | None = None
+
+    @property
+    def id(self) -> int:
+        """The same for all copies of the database, and another for a new one."""
+        return self.commits.store if self.commits else 0
 
     def close(self) -> None:
         self._disconnect()
@@ -392,9 +403,11 @@ class SessionStore:
             if resumes:
                 self.execute(
                     "INSERT INTO fix_notes SELECT ?, topic, id, value FROM fix_notes "
-                    "WHERE comp_id = ''",
-                    comp_id,
+                    "WHERE comp_id = '' AND topic = ?",
+                    *(comp_id, OUTDATED),
                 )
+            note = comp_id, RECOVER, _encode(NEW_SESSION)
+            self.execute("INSERT INTO fix_notes VALUES (?, ?, 0, ?)", *note)
 
     def delete(self, comp_id: str) -> None:
         """Remove a session with its log."""
@@ -413,9 +426,24 @@ class SessionStore:
     def mark_outdated(self) -> None:
         """Make every session reset its numbers, also those that the store no longer knows."""
         self.note_for_all(OUTDATED, 0)
+        self.note_for_gateway(OUTDATED, 1)
         with self.transaction():
-            sql = "INSERT INTO fix_notes VALUES ('', ?, 0, ?) ON CONFLICT DO NOTHING"
-            self.execute(sql, OUTDATED, msgpack.encode(1))
+            self.execute(
+                "INSERT INTO fix_notes SELECT comp_id, ?, 0, ? FROM fix_sessions WHERE true "
+                "ON CONFLICT DO NOTHING",
+                *(RECOVER, _encode(1)),
+            )
+
+    def note_for_gateway(self, topic: str, value: int) -> None:
+        """Set a note that belongs to no session."""
+        with self.transaction():
+            self.execute("DELETE FROM fix_notes WHERE comp_id = '' AND topic = ?", topic)
+            self.execute("INSERT INTO fix_notes VALUES ('', ?, 0, ?)", topic, _encode(value))
+
+    def gateway_note(self, topic: str) -> int | None:
+        """The value that `note_for_gateway` has set."""
+        rows = self.read("SELECT value FROM fix_notes WHERE comp_id = '' AND topic = ?", topic)
+        return msgpack.decode(rows[0].value, type=int) if rows else None
 
     def open(self, comp_id: str) -> StoredJournal:
         """Take an existing session over: journals that were opened earlier cannot commit."""
@@ -542,6 +570,16 @@ class StoredJournal:
         for key, value in self._store.read(sql, self.comp_id, topic):
             notes[key] = msgpack.decode(value)
         return notes
+
+    @property
+    def store(self) -> SessionStore:
+        """The store that holds it."""
+        return self._store
+
+    @cached_property
+    def order_sessions(self) -> SessionNotes:
+        """The event at which each of the session's order sessions was opened, by id."""
+        return self.notes("order_sessions")
 
     @cached_property
     def doubts(self) -> SessionNotes:

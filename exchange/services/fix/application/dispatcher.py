@@ -191,6 +191,8 @@ class FixRequestDispatcher:
                 _, end_s = peer.login.window
                 peer.spawn(self._log_out_at(end_s))
             await peer.connection.closed.wait()
+            if peer.session.was_logged_out:
+                self._orders.executions.checkpoints.on_logout()
             self._arrived.set()  # This wakes the worker, which ends once its queue is empty.
             if peer.journal.unanswered:
                 with suppress(TimeoutError):  # The rest is settled at the next logon.

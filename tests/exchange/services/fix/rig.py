@@ -91,9 +91,9 @@ class Trader(Counterparty):
 
 
 @asynccontextmanager
-async def gateway_process(path, endpoints, port, *settings):
+async def gateway_process(path, endpoints, port, *settings, python=(sys.executable,)):
     """`exchange service run fix` on a loopback port; ends by SIGKILL."""
-    command = [sys.executable, "-m", "cli.exchange", "service", "run", "fix"]
+    command = [*python, "-m", "cli.exchange", "service", "run", "fix"]
     command += ["--endpoints", endpoints, "--data", str(path)]
     command += [f"--set={each}" for each in (f"fix.listen=127.0.0.1:{port}", *settings)]
 

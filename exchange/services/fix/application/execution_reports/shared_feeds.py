@@ -35,7 +35,7 @@ BACKLOG_MAX = 4096
 
 FOR_OWNER_ONLY = frozenset({api.EXEC_TYPE_NEW, api.EXEC_TYPE_TRADE})
 """These concern no order-entry session but the one that entered the order."""
-_TRADE_AMENDMENTS = frozenset({api.EXEC_TYPE_TRADE_CANCEL, api.EXEC_TYPE_TRADE_CORRECT})
+TRADE_AMENDMENTS = frozenset({api.EXEC_TYPE_TRADE_CANCEL, api.EXEC_TYPE_TRADE_CORRECT})
 
 TakeReports = Callable[["SharedReportFeed", bytes], bool]
 """The native path: sends a feed's frame of fixed records, or returns False and changes nothing."""
@@ -329,7 +329,7 @@ class SharedReportFeed:
             elif (exec_type := row.exec_type) in FOR_OWNER_ONLY and not row.poss_dup:
                 readers = owners.get(row.session_id, [])
             elif (
-                exec_type in _TRADE_AMENDMENTS
+                exec_type in TRADE_AMENDMENTS
                 or row.cancel_reason == api.CANCEL_REASON_REPLACED_TO_CUM_QTY
             ):
                 # This adjusts the order's status, which any of the sessions may be asked for.

@@ -13,11 +13,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import aclosing, suppress
+from functools import partial
 from typing import Protocol, cast
 
 from exchange.api.v1 import common_pb2 as api
 from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import (
+    AsyncClient,
     AuthenticationError,
     HistoryDivergedError,
     InvalidRequestError,
@@ -31,7 +33,6 @@ from exchange.client.shards.arrivals import MovedOrderBarrier
 from exchange.model.market.order_limits import without_wire_units
 from exchange.model.orders.forced import forced_cause
 from exchange.model.store.histories import Fork
-from exchange.model.store.shard_transfer import SESSION_BITS
 from exchange.model.store.shards import shard_number
 from exchange.model.units import NS_PER_S
 from exchange.protocols.fix.codec import FixMessage, parse, timestamp
@@ -39,10 +40,13 @@ from exchange.protocols.fix.session import CLOSED
 from exchange.protocols.fix.tags import Tag
 from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
 from exchange.services.fix import restores
+from exchange.services.fix.application.execution_reports import recovery_news
+from exchange.services.fix.application.execution_reports.checkpoint_writer import CheckpointWriter
 from exchange.services.fix.application.execution_reports.mass_cancel_parts import (
     MassCancelPart,
     MassCancelParts,
 )
+from exchange.services.fix.application.execution_reports.recovery import SessionRecovery
 from exchange.services.fix.application.execution_reports.rejects import reject
 from exchange.services.fix.application.execution_reports.report_pages import (
     ReportRow,
@@ -55,6 +59,7 @@ from exchange.services.fix.application.execution_reports.report_writer import (
 )
 from exchange.services.fix.application.execution_reports.shared_feeds import (
     RETRY_S,
+    TRADE_AMENDMENTS,
     FeedSubscription,
     MemberFeeds,
 )
@@ -66,6 +71,7 @@ from exchange.services.fix.application.translation.order_ids import (
     stated_order_id,
 )
 from exchange.services.fix.application.translation.quotes import QuoteRequest
+from exchange.services.fix.checkpoints import is_session_of
 from exchange.services.fix.store import UnenteredOrder
 from exchange.services.runtime import Shard
 from exchange.services.runtime.state.rewinding import known_forks, last_kept
@@ -93,6 +99,8 @@ class ExecutionTracker:
         parts: the results so far of mass cancels that went to several shards.
         answered: set when `waiting` may have shrunk.
         order_sessions: the event at which each of the session's order sessions was opened, by id.
+        recovery: gets the session's orders and position from the log, if the store lacks them.
+        checkpoints: writes what that needs.
         live: the session's open orders, by client order id.
         queued: for each shard, a function that gives the client order ids not yet sent to it.
         native: the session's NativeSession, if it has one.
@@ -112,7 +120,7 @@ class ExecutionTracker:
         self.targets: dict[str, Sequence[Shard]] = {}
         self.parts = MassCancelParts(peer.journal)
         self.answered = asyncio.Event()
-        self.order_sessions = peer.journal.notes("order_sessions")
+        self.order_sessions = peer.journal.order_sessions
         self.live: dict[str, LiveOrder] = {}
         self.queued: dict[Shard, Callable[[], set[str]]] = {}
         self.native: object = None
@@ -126,12 +134,21 @@ class ExecutionTracker:
         self._indexed_session_ids = set(self.order_sessions)
         for session_id in self._indexed_session_ids:
             member.owners.add(session_id, self)
+        self.recovery = SessionRecovery(peer, self.naming, self.reporter, self._adopt)
+        self.checkpoints = CheckpointWriter(peer, self.naming, self.recovery)
 
     def own(self, logon: pb.LogonAck) -> None:
         """Register a new order session, so that its orders are reported to this FIX session."""
-        self.order_sessions.put(logon.session_id, max(logon.seq, 1))
-        self._indexed_session_ids.add(logon.session_id)
-        self.member.owners.add(logon.session_id, self)
+        self._own(logon.session_id, max(logon.seq, 1))
+
+    def _adopt(self, session_id: int) -> None:
+        if session_id not in self.order_sessions:
+            self._own(session_id, 1)  # It is in the log, so no earlier fork has lost it.
+
+    def _own(self, session_id: int, opened_seq: int) -> None:
+        self.order_sessions.put(session_id, opened_seq)
+        self._indexed_session_ids.add(session_id)
+        self.member.owners.add(session_id, self)
 
     def close(self) -> None:
         """Leave the member's indexes, after all tasks have ended."""
@@ -152,6 +169,9 @@ class ExecutionTracker:
 
     async def follow(self, shard: Shard) -> None:
         """Report a shard's events until cancelled, from the shared feed once caught up with it."""
+        await self.recovery.check(shard)
+        if self.recovery.is_replaying(shard):
+            await self.read(shard)  # first, because the feed routes by the order sessions it finds
         source_prefix = self.naming.source_prefix
         while True:
             subscription = self.member.join(shard, self, source_prefix)
@@ -189,6 +209,7 @@ class ExecutionTracker:
         journal = peer.journal
         client = peer.shared(shard)
         copied_member = self.member.copied
+        await self.recovery.check(shard)
         while True:
             start_seq = journal.position(shard.number) + 1
             try:
@@ -205,17 +226,7 @@ class ExecutionTracker:
                     newest = await newest_seq(client, copied_member)
                     end_seq = min(end_seq, newest)
                 start_seq = journal.position(shard.number) + 1
-                source_prefix = self.naming.source_prefix
-                pages = client.execution_pages(
-                    start_seq, member=copied_member, shared=True, source_prefix=source_prefix
-                )
-                async with aclosing(pages):
-                    async for page in pages:
-                        for stretch in stretches(shard, page):
-                            await self._take(shard, stretch)
-                        if page.seq >= end_seq:
-                            return end_seq
-                        await peer.connection.writable.wait()
+                await self._read_pages(shard, client, end_seq)
             except UnavailableError, OverloadedError:
                 await asyncio.sleep(RETRY_S / 10)
             except AuthenticationError, PermissionDeniedError:
@@ -228,7 +239,28 @@ class ExecutionTracker:
                 await self._rewind(shard)
             except SeqNotAvailableError as error:
                 self._skip_missing(shard, start_seq, error)
+            else:
+                return end_seq
             up_to = None  # The log may have gone back, so that event may no longer exist.
+
+    async def _read_pages(self, shard: Shard, client: AsyncClient, end_seq: int) -> None:
+        """Report from the session's position up to an event. Raises ClientError."""
+        peer, recovery = self.peer, self.recovery
+        pages = client.execution_pages(
+            peer.journal.position(shard.number) + 1,
+            member=self.member.copied,
+            shared=True,
+            source_prefix="" if recovery.is_replaying(shard) else self.naming.source_prefix,
+        )
+        async with aclosing(pages):
+            async for page in pages:
+                if recovery.is_replaying(shard):
+                    recovery.adopt(shard, page.reports)
+                for stretch in stretches(shard, page):
+                    await self._take(shard, stretch)
+                if page.seq >= end_seq:
+                    return
+                await peer.connection.writable.wait()
 
     async def _skip_restored(self, shard: Shard) -> None:
         newest = await newest_seq(self.peer.shared(shard), self.member.copied)
@@ -337,7 +369,9 @@ class ExecutionTracker:
         journal = self.peer.journal
         position = journal.position(shard.number)
         if restored_to is not None:
-            text = "the exchange was restored to an earlier state"
+            text = f"the exchange was restored to an earlier state; {recovery_news.RECONCILE}"
+            self._send_news(recovery_news.MISSING, text)
+            self.recovery.end_at(shard, restored_to)
             journal.advance(shard.number, min(position, restored_to))
             self._restored_shards.put(shard.number, None)
             self.live.clear()
@@ -346,10 +380,8 @@ class ExecutionTracker:
                 if is_session_of(shard, session_id):
                     self.order_sessions.put(session_id, None)
         else:
-            text = "the exchange no longer keeps all events since this session's last report"
+            recovery_news.pruned(self.peer, shard, position + 1, oldest_seq - 1)
             journal.advance(shard.number, max(position, oldest_seq - 1))
-        text += "; reconcile with OrderMassStatusRequest and TradeCaptureReportRequest"
-        self._send_news("Reports may be missing", text)
         for cl_ord_id in self._ids_waiting_for(shard):
             self.answer(cl_ord_id, "outcome unknown")
             self._send_news("Outcome unknown", f"check request {cl_ord_id}")
@@ -358,7 +390,7 @@ class ExecutionTracker:
         self.answered.set()
 
     def _send_news(self, headline: str, line: str) -> None:
-        self.peer.send("B", (148, headline), (33, 1), (58, line))
+        recovery_news.send(self.peer, headline, line)
 
     def _ids_waiting_for(self, shard: Shard) -> list[str]:
         # An unsharded venue records no targets: every command goes to its only shard.
@@ -425,7 +457,13 @@ class ExecutionTracker:
         forks = shard.forks
         if forks:
             forks = [fork for fork in self.forks_ahead(shard) if fork.first_seq <= stretch.seq]
+        announce_repeat = None
+        if self.recovery.is_replaying(shard):
+            announce_repeat = partial(self.recovery.announce, shard)
         for row in rows:
+            if announce_repeat:
+                is_repeat = self.recovery.is_repeat(shard, row.exec_id)
+                self.reporter.before_repeat = announce_repeat if is_repeat else None
             while forks and forks[0].first_seq <= row.exec_id - id_base:
                 self._announce_fork(shard, forks.pop(0))
             original = originals.get(row.exec_id) if originals else None
@@ -439,6 +477,7 @@ class ExecutionTracker:
                 self._on_rejection(row, original)
             else:
                 self._on_event(row, terms_reports, original)
+        self.reporter.before_repeat = None
         for fork in forks:
             self._announce_fork(shard, fork)
         journal.advance(shard.number, max(position, stretch.seq))
@@ -686,7 +725,9 @@ class ExecutionTracker:
         exec_type = report.exec_type
         cl_ord_id = report.cl_ord_id
         orig_cl_ord_id = report.orig_cl_ord_id
-        is_own = report.session_id in self.order_sessions
+        is_own = report.session_id in self.order_sessions or (
+            exec_type in TRADE_AMENDMENTS and self.recovery.has_source_of(report)
+        )
         request = None
         if cl_ord_id in self.waiting and self._is_answer(report, original):
             request = self.answer(cl_ord_id)
@@ -732,6 +773,9 @@ class ExecutionTracker:
                 self.reporter.report(report)
             return
         if not self._is_awaited(report):
+            is_lost_order = is_rejected_order and self.reporter.before_repeat is not None
+            if is_lost_order and not (is_duplicate or report.flags & api.ORDER_FLAG_QUOTE):
+                self.reporter.report(report)
             return
         request = self.answer(report.cl_ord_id, text)
         if request is None:
@@ -801,11 +845,6 @@ class ExecutionTracker:
 async def _last_seq_if_up(shard: Shard) -> int | None:
     status = await shard.if_up(shard.client.status())
     return status.last_seq if status else None
-
-
-def is_session_of(shard: Shard, session_id: int) -> bool:
-    """Whether a shard opened an order session. The only shard of a venue has no name."""
-    return not shard.name or session_id >> SESSION_BITS == shard.number
 
 
 def live_order(order: AnyReport | api.Order) -> LiveOrder:

@@ -94,6 +94,9 @@ class FixOrderEntry(FixRequestHandler):
         await self.naming.choose(has_pending=bool(recovered))
         self._expect_answers(recovered)
         peer.journal.on_search_ended = executions.report_searches
+        for shard in self.senders:  # first, because a recovery moves the shard's position back
+            await shard.if_up(executions.recovery.check(shard))
+            peer.spawn(executions.checkpoints.run(shard))
         executions.report_searches()
         # All shards are followed before any is caught up, because the report of an order that has
         # moved to one shard waits until the others have been read.

@@ -108,7 +108,7 @@ class ShardOrderSender:
         """Run one order session until it ends. Raises ClientError if none can be opened."""
         peer = self._peer
         end_reasons = asyncio.Queue[ClientError]()
-        await self._executions.naming.register(self._shard)
+        await self._executions.checkpoints.register(self._shard)
         session = SessionContext(
             peer.shared(self._shard),
             self.machine,
@@ -123,6 +123,7 @@ class ShardOrderSender:
         try:
             self._executions.own(carrier.logon)
             peer.journal.note_order_session(session_id, self._executions.order_sessions[session_id])
+            await self._executions.checkpoints.cover(self._shard)
             await self._requeue_unanswered(carrier.epoch)
             self._must_check_all_ages = True
             self._carrier = carrier

@@ -26,10 +26,12 @@ from exchange.services.fix.application.fields.parties import (
 )
 from exchange.services.fix.application.fields.values import SIDES
 from exchange.services.fix.application.peer import FixPeer
+from exchange.services.fix.store import StoredJournal
 from exchange.services.runtime import Shard
 
 SOURCE_MAX = 32
-# Keys of the session's stored notes.
+# The topic and keys of the session's stored notes.
+_TOPIC = "naming"
 _FORM = 0
 _HAS_CHANGED = 1
 
@@ -50,6 +52,12 @@ class CommandForm(NamedTuple):
     has_parties: bool = False
 
 
+def may_lack_sources(journal: StoredJournal) -> bool:
+    """Whether some orders of a stored session may have no `source`."""
+    notes = journal.notes(_TOPIC)
+    return _HAS_CHANGED in notes or not CommandForm(*notes.get(_FORM, ())).has_identity
+
+
 def stated_order_id(message: FixMessage) -> int:
     """OrderID (37); 0 if it is absent or a placeholder such as NONE."""
     return whole_number(message.get(37, "0"), 18) or 0
@@ -59,6 +67,7 @@ class OrderIdScheme:
     """How a FIX session identifies its orders to the engine: ClOrdID scope, source and parties.
 
     Attributes:
+        source: what the session's orders carry as their `source`, if its form has identity.
         form: the identifying fields that this connection's commands carry.
         scope: the scope of the session's client order ids; 0 is the member's or the account's.
         has_changed: some of the session's orders may have been entered in another form.
@@ -66,12 +75,12 @@ class OrderIdScheme:
 
     def __init__(self, peer: FixPeer) -> None:
         self._peer = peer
-        self._notes = peer.journal.notes("naming")
+        self._notes = peer.journal.notes(_TOPIC)
         self._full_source = SOURCE_PREFIX + peer.session.identity.remote
-        self._source = self._full_source
-        if len(self._source) > SOURCE_MAX:
+        self.source = self._full_source
+        if len(self.source) > SOURCE_MAX:
             suffix = f"~{session_scope(self._full_source):08x}"
-            self._source = self._full_source[: SOURCE_MAX - 9] + suffix
+            self.source = self._full_source[: SOURCE_MAX - 9] + suffix
         config = peer.config
         self._kept_tags = kept_tags(
             config.echo_tags, routing=config.routing_ids, is_fix42=peer.is_fix42
@@ -109,13 +118,25 @@ class OrderIdScheme:
         self.has_changed = _HAS_CHANGED in notes
         self.scope = session_scope(self._full_source) if self.form.has_own_ids else 0
 
-    async def register(self, shard: Shard) -> None:
+    def note_other_form(self, *, has_source: bool, scope: int | None = None) -> None:
+        """Take note of a recovered order, which may have been entered in another form."""
+        is_same = has_source == self.form.has_identity and (scope is None or self.has_scope(scope))
+        if not (is_same or self.has_changed):
+            self._notes.put(_HAS_CHANGED, 1)
+            self.has_changed = True
+
+    @property
+    def may_lack_sources(self) -> bool:
+        """Whether some of the session's orders may have no `source`."""
+        return self.has_changed or not self.form.has_identity
+
+    async def register(self, shard: Shard, value: bytes = b"{}") -> None:
         """Let GetOrder find the session's orders by member and retired id. Raises ClientError."""
         member = self._peer.ctx.directory.member_by_name(self._peer.login.principal.member)
         if self.scope and member:
             key = f"{member.member_id}/{self.scope}"
             if not shard.directory.records.version(SESSION_SCOPES, key):
-                await shard.client.put_record(SESSION_SCOPES, key, b"{}")
+                await shard.client.put_record(SESSION_SCOPES, key, value)
 
     def complete(self, command: AnyCommand, message: FixMessage) -> None:
         """Add the id scope and the order's identifying fields to a command. Raises RefusalError."""
@@ -123,7 +144,7 @@ class OrderIdScheme:
             return
         command.id_scope = self.scope
         if isinstance(command, (PlainOrder, pb.NewOrder)):
-            command.source = self._source
+            command.source = self.source
             must_fit = self._peer.ctx.config.reject_long_parties
             if self.form.has_parties:
                 tags = encode_order_tags(message, self._kept_tags, must_fit=must_fit)

@@ -1,0 +1,66 @@
+"""The News (B) that tell a FIX client about reports that it may lack, or may get twice.
+
+Each has one Text (58). A range is given in event numbers, which are the ExecIDs of all reports but
+fills, with the shard's `id_base`.
+"""
+
+from __future__ import annotations
+
+from exchange.services.fix.application.peer import FixPeer
+from exchange.services.runtime import Shard
+
+MISSING = "Reports may be missing"
+REPEATED = "Reports may be repeated"
+RECONCILE = (
+    "reconcile with OrderMassStatusRequest and TradeCaptureReportRequest, and ask for finished "
+    "orders with OrderStatusRequest or in the order history"
+)
+_LOST = "the gateway has lost its record of this session"
+_NOT_RECOVERED = "unanswered requests must be checked, and parent orders may no longer be reported"
+
+
+def send(peer: FixPeer, headline: str, line: str) -> None:
+    """Send a News with one line."""
+    peer.send("B", (148, headline), (33, 1), (58, line))
+
+
+def pruned(peer: FixPeer, shard: Shard, first_seq: int, last_seq: int) -> None:
+    """No node that answers has these events."""
+    cause = "the exchange no longer keeps all events since this session's last report"
+    send(peer, MISSING, f"{cause}; {RECONCILE}; {_range(shard, first_seq, last_seq)}")
+
+
+def repeated(peer: FixPeer, shard: Shard, first_seq: int, last_seq: int) -> None:
+    """The reports of these events follow with PossResend."""
+    text = (
+        f"{_LOST}, and cannot resend earlier messages; recent reports follow with PossResend, so "
+        f"drop those whose ExecID you have; {_NOT_RECOVERED}; {_range(shard, first_seq, last_seq)}"
+    )
+    send(peer, REPEATED, text)
+
+
+def start_unknown(peer: FixPeer, shard: Shard, last_seq: int) -> None:
+    """Reports up to an event are not sent, because nothing says which of them the client has."""
+    text = (
+        f"{_LOST}, if it has logged on before, and sends no report from before this logon; "
+        f"{RECONCILE}; {_NOT_RECOVERED}; {_range(shard, 1, last_seq)}"
+    )
+    send(peer, MISSING, text)
+
+
+def orders_unknown(peer: FixPeer, shard: Shard) -> None:
+    """The member has orders that may be this session's, and that are not reported."""
+    text = (
+        f"{_LOST}, and some earlier orders{_on(shard)} do not name their session, so they get no "
+        f"more reports here; cancel them and enter them again; {RECONCILE}"
+    )
+    send(peer, MISSING, text)
+
+
+def _on(shard: Shard) -> str:
+    return f" on shard {shard.name}" if shard.name else ""
+
+
+def _range(shard: Shard, first_seq: int, last_seq: int) -> str:
+    name = f"shard={shard.name} " if shard.name else ""
+    return f"{name}from_seq={first_seq + shard.id_base} to_seq={last_seq + shard.id_base}"
