@@ -207,7 +207,7 @@ class SharedReportFeed:
     Attributes:
         seq: every report up to this event has been handed over. It never goes back: a read resumes
             after it, also after frames that the native path took, and a node whose log is shorter
-            refuses that read, which ends the feed.
+            refuses that read, which ends the feed. So does a page from before it.
         epoch: the shard's `forks` include all up to this primary's.
         started: set once `seq` is known, or the feed has ended.
     """
@@ -253,8 +253,11 @@ class SharedReportFeed:
         except ClientError as error:
             self._member.ctx.log.info("a shared stream of reports has ended: %s", error)
         finally:
-            for subscription in list(self._subscriptions.values()):
-                subscription.drop()
+            self._end()
+
+    def _end(self) -> None:
+        for subscription in list(self._subscriptions.values()):
+            subscription.drop()
 
     async def _read(self) -> None:
         shard = self.shard
@@ -350,6 +353,13 @@ class SharedReportFeed:
         self, stretch: ReportStretch, routed: dict[ReportReader, list[ReportRow]]
     ) -> None:
         _, seq, epoch, arrival_ns = stretch
+        if seq < self.seq:
+            # The sessions' positions follow this one, so they would get reports twice. Each finds
+            # out on a stream of its own whether the log has gone back.
+            text = "a shared stream of reports went back from event %d to %d, and has ended"
+            self._member.ctx.log.warning(text, self.seq, seq)
+            self._end()
+            return
         forks = self.shard.forks
         if forks and any(self.seq < fork.first_seq <= seq for fork in forks):
             # Every session must announce a fork, even one without reports in this stretch.
