@@ -149,6 +149,12 @@ class Shard(Clients):
         return self._link.has_primary
 
     @property
+    def follower_endpoints(self) -> list[str]:
+        """The data nodes that answer and do not lead, a DR site last. See `connect`."""
+        nodes = self._link.ranked(STANDBY)
+        return [node.client.endpoints[0] for node in nodes if node.role != PRIMARY]
+
+    @property
     def cluster_id(self) -> str:
         """That of its nodes; "" if it has never answered."""
         return self._link.latest.header.cluster_id

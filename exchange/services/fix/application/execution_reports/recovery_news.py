@@ -15,6 +15,10 @@ RECONCILE = (
     "reconcile with OrderMassStatusRequest and TradeCaptureReportRequest, and ask for finished "
     "orders with OrderStatusRequest or in the order history"
 )
+_PRUNED_NOTICE = (
+    "a FIX session has missed reports that no running node keeps. Its client got a News with "
+    "their range; see `exctl fix log`, and the nodes' [retention]"
+)
 _LOST = "the gateway has lost its record of this session"
 _NOT_RECOVERED = "unanswered requests must be checked, and parent orders may no longer be reported"
 
@@ -25,7 +29,8 @@ def send(peer: FixPeer, headline: str, line: str) -> None:
 
 
 def pruned(peer: FixPeer, shard: Shard, first_seq: int, last_seq: int) -> None:
-    """No node that answers has these events."""
+    """No node that answers has these events. The operator gets a notice."""
+    peer.ctx.spawn(peer.ctx.notice(_PRUNED_NOTICE))
     cause = "the exchange no longer keeps all events since this session's last report"
     send(peer, MISSING, f"{cause}; {RECONCILE}; {_range(shard, first_seq, last_seq)}")
 

@@ -21,6 +21,7 @@ from exchange.api.v1 import order_service_pb2 as pb
 from exchange.client import (
     AsyncClient,
     AuthenticationError,
+    ClientError,
     HistoryDivergedError,
     InvalidRequestError,
     OverloadedError,
@@ -238,18 +239,23 @@ class ExecutionTracker:
             except HistoryDivergedError:
                 await self._rewind(shard)
             except SeqNotAvailableError as error:
-                self._skip_missing(shard, start_seq, error)
+                await self._bridge_gap(shard, start_seq, error)
             else:
                 return end_seq
             up_to = None  # The log may have gone back, so that event may no longer exist.
 
-    async def _read_pages(self, shard: Shard, client: AsyncClient, end_seq: int) -> None:
-        """Report from the session's position up to an event. Raises ClientError."""
+    async def _read_pages(
+        self, shard: Shard, client: AsyncClient, end_seq: int, *, is_follower: bool = False
+    ) -> None:
+        """Report from the session's position up to an event, or a follower's last.
+
+        Raises ClientError.
+        """
         peer, recovery = self.peer, self.recovery
         pages = client.execution_pages(
             peer.journal.position(shard.number) + 1,
             member=self.member.copied,
-            shared=True,
+            shared=not is_follower,
             source_prefix="" if recovery.is_replaying(shard) else self.naming.source_prefix,
         )
         async with aclosing(pages):
@@ -258,7 +264,7 @@ class ExecutionTracker:
                     recovery.adopt(shard, page.reports)
                 for stretch in stretches(shard, page):
                     await self._take(shard, stretch)
-                if page.seq >= end_seq:
+                if page.seq >= end_seq or (is_follower and page.heartbeat):
                     return
                 await peer.connection.writable.wait()
 
@@ -267,16 +273,38 @@ class ExecutionTracker:
         if shard.number in self._restored_shards:  # Otherwise another `read` has announced it.
             self._announce_gap(shard, restored_to=newest)
 
-    def _skip_missing(self, shard: Shard, start_seq: int, error: SeqNotAvailableError) -> None:
-        position = self.peer.journal.position(shard.number)
+    async def _bridge_gap(self, shard: Shard, start_seq: int, error: SeqNotAvailableError) -> None:
+        """Get events that the primary lacks from a follower, or else announce and skip them."""
+        journal = self.peer.journal
+        position = journal.position(shard.number)
         has_gone_back = position < start_seq - 1
         has_passed_gap = position >= start_seq and position >= error.oldest_seq - 1
         if has_gone_back or has_passed_gap:
             return  # Another `read` has announced it.
         if position > error.newest_seq:
             self._announce_gap(shard, restored_to=error.newest_seq)
-        else:
-            self._announce_gap(shard, oldest_seq=error.oldest_seq)
+            return
+        oldest_seq = error.oldest_seq
+        for endpoint in shard.follower_endpoints:
+            oldest_seq = await self._read_follower(shard, endpoint, oldest_seq)
+            if journal.position(shard.number) != position:
+                return
+        self._announce_gap(shard, oldest_seq=oldest_seq)
+
+    async def _read_follower(self, shard: Shard, endpoint: str, oldest_seq: int) -> int:
+        """Report what a follower has before an event. Returns the older of that and its first."""
+        peer = self.peer
+        start_seq = peer.journal.position(shard.number) + 1
+        client = shard.connect(peer.login.principal, endpoints=[endpoint], followers=True)
+        try:
+            await self._read_pages(shard, client, oldest_seq - 1, is_follower=True)
+        except ClientError as error:
+            peer.ctx.log.warning("node %s lacks reports from %d: %s", endpoint, start_seq, error)
+            if isinstance(error, SeqNotAvailableError) and error.oldest_seq > start_seq:
+                return min(oldest_seq, error.oldest_seq)
+        finally:
+            await client.close()
+        return oldest_seq
 
     def knows_forks(self, shard: Shard, epoch: int) -> bool:
         """Whether `forks_ahead` is complete while this epoch's primary leads, without asking it."""
