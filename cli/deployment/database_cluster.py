@@ -53,12 +53,19 @@ _ROLES_OF_CERTIFICATES = (
     f"lockstep {pki.OPERATOR}:{CLIENT} lockstep",
 )
 
-_CLUSTER_SETTINGS = {
+CLUSTER_SETTINGS = {
     "ttl": 20,
     "loop_wait": 2,
     "retry_timeout": 8,
     "synchronous_mode": True,
     "synchronous_mode_strict": True,
+    # Only the synchronous standby may be promoted, and it has every confirmed commit. Patroni would
+    # also refuse it for lagging by uncommitted writes.
+    "maximum_lag_on_failover": 2**63 - 1,
+    # Fail over instead of restarting a crashed primary. At a restart, Patroni lets any standby
+    # confirm commits and none be promoted for some seconds, just when that host may fail again.
+    # release-leader.sh does the same for a crash of Patroni itself.
+    "primary_start_timeout": 0,
     "failsafe_mode": True,
     "postgresql": {
         "use_pg_rewind": True,
@@ -117,6 +124,7 @@ def database_parts(venue: Path, host: str, hosts: Sequence[str]) -> list[HostPar
         "patroni.yml": json.dumps(_patroni_settings(host, hosts, password), indent=2) + "\n",
         "bootstrap.sql": _BOOTSTRAP_SQL,
         "start.sh": (SCRIPTS / "start-postgresql.sh").read_text("utf-8"),
+        "release-leader.sh": (SCRIPTS / "release-leader.sh").read_text("utf-8"),
     }
     return [
         _part(ETCD, "etcd", etcd_files, ("etcd-server", "etcd-client")),
@@ -199,7 +207,7 @@ def _patroni_settings(host: str, hosts: Sequence[str], password: str) -> dict[st
             "key": f"{folder}/{ETCD}.key",
         },
         "bootstrap": {
-            "dcs": _CLUSTER_SETTINGS,
+            "dcs": CLUSTER_SETTINGS,
             "initdb": [{"encoding": "UTF8"}, {"locale": "C.UTF-8"}, "data-checksums"],
             "post_bootstrap": f"psql --set ON_ERROR_STOP=1 --file {folder}/bootstrap.sql",
         },

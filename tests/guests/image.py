@@ -23,6 +23,8 @@ MIRRORED_PACKAGES = (
 )
 TOOL_PACKAGES = "libsystemd-shared", "pebble", "systemd-container"
 """These run outside the guests."""
+PATRONI = CACHE / "patroni"
+PATRONI_PACKAGES = "patroni", "python3-etcd", "etcd-server", "etcd-client"
 
 
 def _run(*command, **options):
@@ -76,6 +78,21 @@ def _unpack_tools(folder):
     _apt("download", *TOOL_PACKAGES, cwd=folder)
     for package in folder.glob("*.deb"):
         _run("dpkg-deb", "--extract", package, folder)
+
+
+def _unpack_patroni(folder):
+    (folder / "partial").mkdir()
+    download = "--download-only", "--no-install-recommends", f"-oDir::Cache::archives={folder}"
+    _run(program("apt-get"), "-qq", "install", "--reinstall", *download, *PATRONI_PACKAGES)
+    for package in folder.glob("*.deb"):
+        _run("dpkg-deb", "--extract", package, folder)
+        package.unlink()
+
+
+def unpacked_patroni():
+    """A folder with Patroni, etcd, and those of their dependencies that this machine lacks."""
+    _make_once(PATRONI, _unpack_patroni)
+    return PATRONI
 
 
 def build_wheel(folder):

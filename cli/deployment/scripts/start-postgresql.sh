@@ -19,6 +19,10 @@ if version in {"not_decided", "3.0.0"}:
 PYTHON
 do sleep 2; done
 
+member=$(/usr/bin/python3 -c 'import json; print(json.load(open("patroni.yml"))["name"])')
+sh release-leader.sh "$member" --endpoints https://localhost:2379 --cacert etcd-ca.pem --cert etcd.pem --key etcd.key ||
+  echo "starting although etcd cannot say whether $member was the leader" >&2
+
 # The programs must be of the data's major version. A new server takes the newest.
 version=$(cat data/PG_VERSION 2>/dev/null || ls /usr/lib/postgresql | sort -n | tail -n 1)
 PATH=/usr/lib/postgresql/$version/bin:$PATH exec /usr/bin/patroni patroni.yml
