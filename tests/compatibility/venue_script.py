@@ -449,8 +449,8 @@ def resumed_sessions(v):
         yield "KYC document", partial(read_document, v)
     v.session, logon = log_on(v)
     yield "FIX logon", lambda: logon
-    if (v.folder / "bucket").exists():  # the log is pruned beyond this session's last report
-        assert v.session.read()["148"] == "Reports may be missing"
+    # With a bucket, only the DR node still has this session's position. The gateway reads on from
+    # there, so no News of missing reports may come before the resend.
     if not has_forked(v):
         yield "FIX resend", partial(v.session.ask, "35=2|7=2|16=4", 3)
     if last := v.notes.get("fix_last_report"):

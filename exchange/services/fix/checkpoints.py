@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -28,6 +28,7 @@ from exchange.services.runtime.state.commit_reports import reported_counts
 
 ORDER_SESSIONS_MAX = 256
 FORGET_S = 2.0
+RETRY_S = 30.0
 STAFF = "staff:"
 """Prefixed to a member's name to form the owner of a staff drop copy. No member has such a name."""
 _UNCHECKPOINTED = "uncheckpointed"
@@ -156,22 +157,35 @@ def is_session_of(shard: Shard, session_id: int) -> bool:
     return not shard.name or session_id >> SESSION_BITS == shard.number
 
 
-async def write_missing_checkpoints(ctx: Context[Config], store: SessionStore) -> None:
+async def write_missing_checkpoints(
+    ctx: Context[Config], store: SessionStore, shard: Shard
+) -> None:
     """Give checkpoints to the stored sessions of an earlier release, which may stay offline."""
-    for shard in ctx.shards:
-        await shard.loaded()
-        for row in store.sessions():
-            checkpoints = SessionCheckpoints(ctx, store.id, row.member, row.comp_id)
-            trace = checkpoints.trace(shard)
-            if trace and trace.checkpoint:
-                continue
-            journal = StoredJournal(store, row)  # This does not take the session over.
-            if journal.notes(RECOVER) or shard.number in journal.notes(UNRECOVERED):
-                continue
-            if seq := journal.position(shard.number):
-                unsourced = journal.order_sessions if may_lack_sources(journal) else ()
-                checkpoint = checkpoints.make(shard, seq, unsourced)
-                await checkpoints.write(shard, checkpoint, checkpoints.version(shard))
+    await shard.loaded()
+    while True:
+        try:
+            if all([await _write_if_missing(ctx, store, shard, row) for row in store.sessions()]):
+                return
+        except store.outages as error:
+            ctx.log.warning("FIX sessions may lack their checkpoints: %s", error)
+        await asyncio.sleep(RETRY_S)
+
+
+async def _write_if_missing(
+    ctx: Context[Config], store: SessionStore, shard: Shard, row: Any
+) -> bool:
+    """Returns False if that failed. A session that awaits its recovery writes its own."""
+    checkpoints = SessionCheckpoints(ctx, store.id, row.member, row.comp_id)
+    trace = checkpoints.trace(shard)
+    if trace and trace.checkpoint:
+        return True
+    journal = StoredJournal(store, row)  # This does not take the session over.
+    seq = journal.position(shard.number)
+    if not seq or journal.notes(RECOVER) or shard.number in journal.notes(UNRECOVERED):
+        return True
+    unsourced = journal.order_sessions if may_lack_sources(journal) else ()
+    checkpoint = checkpoints.make(shard, seq, unsourced)
+    return await checkpoints.write(shard, checkpoint, checkpoints.version(shard))
 
 
 def note_uncheckpointed_loss(ctx: Context[Config], store: SessionStore, *, went_back: bool) -> None:

@@ -19,7 +19,7 @@ from exchange.feeds.refdata.records import UnreadableRecord
 from exchange.model.market.instrument import Instrument
 from exchange.protocols.fix.codec import FIX42, FIXT11, Field, FixMessage, fields, precise_timestamp
 from exchange.protocols.fix.connection import FixConnection
-from exchange.protocols.fix.session import FULL_ROUTE, FixSession, reverse_route
+from exchange.protocols.fix.session import CLOSED, FULL_ROUTE, FixSession, reverse_route
 from exchange.services.fix.application.fields import fix42
 from exchange.services.fix.application.fields.field_policy import FieldPolicy
 from exchange.services.fix.application.fields.parties import PartyFields, decode_parties
@@ -75,6 +75,7 @@ class FixPeer:
         config: the gateway's settings, overridden by the session's own.
         is_fix44: messages are written as FIX 4.4. For FIX 4.2, `write` then converts them.
         write: sends a message whose fields are already encoded.
+        before_repeat: set by `mark_repeats`.
         time_digits: the decimals of a timestamp.
     """
 
@@ -98,7 +99,8 @@ class FixPeer:
         self.policy = FieldPolicy(self.config.ignore_tags, is_strict=self.config.strict_fields)
         self.is_fix44 = session.identity.begin_string != FIXT11
         self.is_fix42 = session.identity.begin_string == FIX42
-        self.write = self._write_fix42 if self.is_fix42 else session.send
+        self.write = self._write_once = self._write_fix42 if self.is_fix42 else session.send
+        self.before_repeat: Callable[[], None] | None = None
         self.time_digits = _DIGITS_BY_PRECISION[self.config.time_precision]
         session.use_precision(self.time_digits)
         if self.config.routing_ids:
@@ -134,6 +136,31 @@ class FixPeer:
 
     def _write_fix42(self, msg_type: str, body: str, *, resend: bool = True) -> None:
         self.session.send(msg_type, self.converted(msg_type, body), resend=resend)
+
+    def mark_repeats(self, before: Callable[[], None] | None) -> None:
+        """Give all messages but News PossResend (97), and call `before` first. None ends that."""
+        self.before_repeat = before
+        self.write = self._write_once if before is None else self._write_repeat
+
+    def _write_repeat(self, msg_type: str, body: str, *, resend: bool = True) -> None:
+        body = self.converted(msg_type, body)
+        if msg_type != "B" and self.before_repeat:
+            self.before_repeat()
+            body = fields((97, "Y")) + body
+        self.session.send(msg_type, body, resend=resend)
+
+    @property
+    def is_over(self) -> bool:
+        """Whether the session has ended with all its requests answered.
+
+        Further reports are then left for the next logon, which may reset the sequence.
+        """
+        return self.session.state is CLOSED and not self.journal.unanswered
+
+    async def stop_if_over(self) -> None:
+        """If the session `is_over`, wait until its tasks are cancelled."""
+        if self.is_over:
+            await asyncio.Future()
 
     def parties(self, tags: str, source: str, *, names_session: bool) -> PartyFields:
         """An order's party fields, as this session's FIX version and settings report them."""

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import shutil
+import sqlite3
+import time
+from contextlib import closing
 from itertools import count
 
 import msgspec
 import pytest
 
 from cli.local.ports import free_port
-from exchange.api.v1.fix_service_pb2 import ResetFixSessionRequest
+from exchange.api.v1.fix_service_pb2 import GetFixLogRequest, ResetFixSessionRequest
 from exchange.model.store.namespaces import SESSION_SCOPES
 from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.native.topics import FIX as NATIVE
@@ -215,6 +218,30 @@ async def test_a_store_from_a_backup_gets_the_later_orders(tmp_path, edition):
         await expect_each(await fix.logon(reset=True), REPEATED, "97=Y|150=0|11=new")
         await sell(v, 20)
         await expect_each(fix, "97=|150=F|11=old", "97=|150=F|11=new")
+
+
+async def test_the_answer_to_a_backups_unanswered_request_is_marked_too(tmp_path):
+    async with venue(tmp_path, "fix") as v:
+        fix = await trader(v)
+        await fix.ask(BID + "a", "150=0")
+        await v.stop("fix")
+        shutil.copytree(folder := tmp_path / "services/fix", tmp_path / "backup")
+        await v.restart("fix")
+        fix.address = v.endpoints["fix"]
+        await (await fix.logon()).ask("35=F|11=c|41=none|55=ABC|54=1", "35=9")
+        log = await v.admin.call(GetFixLogRequest(comp_id="ALICE"))
+        (request,) = (entry.text for entry in log.entries if "|35=F|" in entry.text)
+        await v.stop("fix")
+        shutil.rmtree(folder)
+        shutil.copytree(tmp_path / "backup", folder)
+        with closing(sqlite3.connect(folder / "store.sqlite")) as db, db:
+            unanswered = msgspec.msgpack.encode({request.replace("|", "\x01"): time.time()})
+            db.execute("UPDATE fix_sessions SET unanswered = ?", [unanswered])
+        (folder / RESTORED_FILE).touch()
+        await v.restart("fix")
+        fix.address = v.endpoints["fix"]
+        await expect_each(await fix.logon(reset=True), REPEATED, "35=9|97=Y|11=c")
+        await fix.expect_nothing_more()
 
 
 async def test_a_session_moves_between_gateways_with_their_own_stores(tmp_path):

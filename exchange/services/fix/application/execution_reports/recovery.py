@@ -145,6 +145,7 @@ class SessionRecovery:
             orders = await shard.client.list_orders(member=self._member, live_only=True)
         # An order that the list lacks has ended by this event, so the replay has it.
         end_seq = await newest_seq(shard.client, self._member)
+        await peer.stop_if_over()
         self._recover(shard, orders, end_seq)
         self._finish(shard)
         peer.journal.commit()

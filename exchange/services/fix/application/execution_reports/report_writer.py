@@ -6,7 +6,6 @@ trade share one id, and before rules version 10 a bust or correction leaves the 
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -145,16 +144,10 @@ class ExecutionReportWriter:
     """Writes and sends the ExecutionReports of one FIX session.
 
     Native code writes the ordinary reports. It must give the same bytes as the Python code here.
-
-    Attributes:
-        before_repeat: set while the client may already have the reports. Each then gets
-            PossResend (97), and this is called before it.
     """
 
     def __init__(self, peer: FixPeer) -> None:
         self._peer = peer
-        self._write = peer.write
-        self.before_repeat: Callable[[], None] | None = None
         self._is_native = bool(NATIVE) and peer.config.time_precision == "ms"
         self._has_fill_details = peer.config.fill_details
         # The events of a log entry share their time and units, so those are cached per entry.
@@ -258,12 +251,7 @@ class ExecutionReportWriter:
         self._send(order, head + self._order_fields(order, order.terms, units=units))
 
     def _send(self, order: OrderState, body: str) -> None:
-        body = self._completed(order, body)
-        if self.before_repeat is None:
-            self._write("8", body)
-        else:
-            self.before_repeat()
-            self._peer.session.send("8", "97=Y\x01" + self._peer.converted("8", body))
+        self._peer.write("8", self._completed(order, body))
 
     def _completed(self, order: OrderState, body: str) -> str:
         """Add the echoed tags, the cause of a forced order and the fill details."""

@@ -37,7 +37,6 @@ from exchange.model.store.histories import Fork
 from exchange.model.store.shards import shard_number
 from exchange.model.units import NS_PER_S
 from exchange.protocols.fix.codec import FixMessage, parse, timestamp
-from exchange.protocols.fix.session import CLOSED
 from exchange.protocols.fix.tags import Tag
 from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
 from exchange.services.fix import restores
@@ -261,6 +260,7 @@ class ExecutionTracker:
         async with aclosing(pages):
             async for page in pages:
                 if recovery.is_replaying(shard):
+                    await peer.stop_if_over()
                     recovery.adopt(shard, page.reports)
                 for stretch in stretches(shard, page):
                     await self._take(shard, stretch)
@@ -289,6 +289,7 @@ class ExecutionTracker:
             oldest_seq = await self._read_follower(shard, endpoint, oldest_seq)
             if journal.position(shard.number) != position:
                 return
+        await self.peer.stop_if_over()
         self._announce_gap(shard, oldest_seq=oldest_seq)
 
     async def _read_follower(self, shard: Shard, endpoint: str, oldest_seq: int) -> int:
@@ -431,7 +432,7 @@ class ExecutionTracker:
 
         The feed has made sure that the stretch's symbols and forks are known.
         """
-        if stretch.arrival_ns or self._is_over() or not self.peer.connection.writable.is_set():
+        if stretch.arrival_ns or self.peer.is_over or not self.peer.connection.writable.is_set():
             return False
         for row in stretch.rows:
             # A plain report without an OrigClOrdID never needs a query.
@@ -441,13 +442,6 @@ class ExecutionTracker:
                 break
         self._report(shard, stretch, {})
         return True
-
-    def _is_over(self) -> bool:
-        """Whether the session has ended with all its requests answered.
-
-        Further reports are then left for the next logon, which may reset the sequence.
-        """
-        return self.peer.session.state is CLOSED and not self.peer.journal.unanswered
 
     async def _take(self, shard: Shard, stretch: ReportStretch) -> None:
         """Report a stretch, after waiting for the moves, forks, symbols and orders it refers to."""
@@ -460,8 +454,7 @@ class ExecutionTracker:
             self._synced_epochs[shard] = stretch.epoch
         await self.peer.know({row.symbol for row in stretch.rows})
         originals = await self._query_originals(shard, stretch.rows)
-        if self._is_over():
-            await asyncio.Future()  # This waits until the session's tasks are cancelled.
+        await self.peer.stop_if_over()
         self._report(shard, stretch, originals)
 
     def _report(
@@ -491,7 +484,7 @@ class ExecutionTracker:
         for row in rows:
             if announce_repeat:
                 is_repeat = self.recovery.is_repeat(shard, row.exec_id)
-                self.reporter.before_repeat = announce_repeat if is_repeat else None
+                self.peer.mark_repeats(announce_repeat if is_repeat else None)
             while forks and forks[0].first_seq <= row.exec_id - id_base:
                 self._announce_fork(shard, forks.pop(0))
             original = originals.get(row.exec_id) if originals else None
@@ -505,7 +498,8 @@ class ExecutionTracker:
                 self._on_rejection(row, original)
             else:
                 self._on_event(row, terms_reports, original)
-        self.reporter.before_repeat = None
+        if announce_repeat:
+            self.peer.mark_repeats(None)
         for fork in forks:
             self._announce_fork(shard, fork)
         journal.advance(shard.number, max(position, stretch.seq))
@@ -539,7 +533,7 @@ class ExecutionTracker:
             order = await self._order_with_id_of(request)
             if order or peer.journal.next_in == next_in:
                 break
-        if exec_id not in notes or self._is_over():
+        if exec_id not in notes or peer.is_over:
             return
         notes.put(exec_id, None)
         if unentered.is_duplicate:
@@ -801,7 +795,7 @@ class ExecutionTracker:
                 self.reporter.report(report)
             return
         if not self._is_awaited(report):
-            is_lost_order = is_rejected_order and self.reporter.before_repeat is not None
+            is_lost_order = is_rejected_order and peer.before_repeat is not None
             if is_lost_order and not (is_duplicate or report.flags & api.ORDER_FLAG_QUOTE):
                 self.reporter.report(report)
             return
