@@ -194,6 +194,23 @@ async def test_refused_logons_and_one_sided_resets_lose_and_repeat_nothing(clien
             assert not fix.logouts
 
 
+async def test_a_new_disk_repeats_reports_in_each_version(client, tmp_path):
+    async with venue(tmp_path, "fix") as v:
+        key = await v.api_key("alice")
+        async with quickfix(client, tmp_path, v.endpoints["fix"].split(":")[1], key) as sessions:
+            for fix in sessions:
+                await fix.ask(f"35=D|11=a|{BUY}|38=5|44=99", "150=0")
+        await v.host.stop()
+        await v.client("bob").submit_order("ABC", "sell", 15, "99")
+        v.host = await v.start_services("fix", config={"data_dir": "new-disk"})
+        next_day(tmp_path)
+        async with quickfix(client, tmp_path, v.endpoints["fix"].split(":")[1], key) as sessions:
+            for number, fix in enumerate(sessions, 1):
+                await fix.expect("35=B|148=Reports may be repeated")
+                await fix.expect(f"97=Y|37={number}|39=0")
+                await fix.expect(f"97=Y|37={number}|39=2")
+
+
 async def trade_through(failure, sessions, bob, count=300):
     """Stream orders across a failure; each must be acknowledged once and filled once."""
     names = [f"{failure.__name__}{number}" for number in range(count)]

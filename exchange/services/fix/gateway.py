@@ -25,7 +25,14 @@ from exchange.services.fix.checkpoints import STAFF, SessionCheckpoints
 from exchange.services.fix.config import Config, SessionConfig
 from exchange.services.fix.lost_orders import LostOrderFinder, settle_gap
 from exchange.services.fix.schedule import FixSessionSchedule
-from exchange.services.fix.store import OUTDATED, RECOVER, TOO_LOW, SessionStore, StoredJournal
+from exchange.services.fix.store import (
+    NUMBERS_SET,
+    OUTDATED,
+    RECOVER,
+    TOO_LOW,
+    SessionStore,
+    StoredJournal,
+)
 from exchange.services.runtime import Context, Permission, Principal, Shard, require
 from exchange.services.runtime.peers.margin_feed import MarginFeed
 
@@ -120,9 +127,14 @@ class FixGateway:
             if shard_number and seq and not journal.position(shard_number):
                 journal.advance(shard_number, seq)
         seq = whole_number(logon.get(34, "")) or 0
+        if set_by_operator := journal.notes(NUMBERS_SET):
+            set_by_operator.put(0, None)
+            is_behind = False
+        else:
+            is_behind = self._is_behind(journal, member, seq)
         if _is_first_logon_of_window(journal.reset_s, user):
             journal.reset()
-        elif not resets and (journal.notes(OUTDATED) or self._is_behind(journal, member, seq)):
+        elif not resets and (journal.notes(OUTDATED) or is_behind):
             # Going on would ask for lost orders again, and would give new reports sequence numbers
             # that the client has already read.
             raise LogonRefusedError(

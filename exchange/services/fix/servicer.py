@@ -11,6 +11,7 @@ from exchange.protocols.fix.acceptor import COMP_ID
 from exchange.protocols.fix.codec import SOH
 from exchange.rpc.call import Call
 from exchange.services.fix.gateway import FixGateway
+from exchange.services.fix.store import NUMBERS_SET
 
 LOG_ENTRIES_MAX = 10_000
 LOG_BYTES_MAX = 3_000_000
@@ -53,6 +54,7 @@ class FixServicer:
             journal.set_next_in(next_in)
             journal.next_out = next_out
             journal.accept_numbers()
+        journal.notes(NUMBERS_SET).put(0, 1)
         journal.log("event", f"sequence numbers set by {call.principal.name}")
         journal.commit()
         return pb.ResetFixSessionResponse(session=self._shown(self._row(name)))

@@ -63,6 +63,8 @@ UNRECOVERED = "unrecovered"
 """The topic of the notes that it becomes at a logon: one for each shard, until that is checked."""
 NEW_SESSION = 2
 """The value of those notes if the store has no earlier state of the session."""
+NUMBERS_SET = "numbers_set"
+"""The topic of a note that the operator has set the sequence numbers since the last logon."""
 TOO_LOW = "too_low"
 """The topic of a note with the sequence number of the last Logon that was refused as too low."""
 SENDS_AHEAD = "sends_ahead"

@@ -213,7 +213,8 @@ async def test_it_is_logged_and_rejected_after_a_torn_commit(tmp_path, power, mo
             power.store.mark_outdated()
         await v.restart("fix")
         await fix.logon(reset=True)
-        await fix.expect("150=8|11=b")
+        await fix.expect("35=B|148=Reports may be repeated")
+        await fix.expect("97=Y|150=8|11=b")
         await fix.expect_nothing_more()
         assert is_logged(power)
 

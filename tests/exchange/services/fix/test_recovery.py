@@ -259,6 +259,18 @@ async def test_a_session_moves_between_gateways_with_their_own_stores(tmp_path):
         await expect_each(fix, *(f"97=|150=F|11={name}" for name in "abc"))
 
 
+async def test_the_operator_can_set_the_numbers_instead_of_a_reset(tmp_path):
+    async with venue(tmp_path, "fix") as v:
+        fix = await trader(v)
+        await fix.ask(BID + "a", "150=0")
+        await replace_disk(v, fix)
+        with pytest.raises(OSError, match="ResetSeqNumFlag"):
+            await fix.logon()
+        numbers = {"next_in": fix.journal.next_out - 1, "next_out": fix.journal.next_in}
+        await v.admin.call(ResetFixSessionRequest(comp_id="ALICE", **numbers))
+        await expect_each(await fix.logon(), REPEATED, "97=Y|150=0|11=a")
+
+
 async def test_a_forgotten_session_starts_afresh(tmp_path):
     async with venue(tmp_path, "fix") as v:
         fix = await trader(v)
