@@ -47,6 +47,7 @@ class FixClient:
         self._session = FixSession(self._identity, self._journal, time.time)
         self._answered: defaultdict[str, asyncio.Event] = defaultdict(asyncio.Event)
         self._inbox: asyncio.Queue[FixMessage] = asyncio.Queue()
+        self._has_reset = False
         self._before_reset: set[str] = set()
         self._exec_ids: set[str] = set()
 
@@ -82,6 +83,7 @@ class FixClient:
 
     def _forget_requests(self) -> None:
         """The gateway went back to a backup. It repeats reports, and knows no later request."""
+        self._has_reset = True
         self._before_reset = set(self._exec_ids)
         for answered in self._answered.values():
             answered.set()
@@ -90,7 +92,10 @@ class FixClient:
         if message.get(148) == "History forked" and (fork := FORK_TEXT.search(message[58])):
             self._rewind(timestamp_ns(fork[1]) or 0, *map(int, fork.groups()[1:]))
             return
-        if message[35] not in {"8", "9"}:
+        if message.get(148) == "Reports may be repeated" and self._has_reset:
+            return
+        is_unmarked_repeat = message.get(17) in self._before_reset and message.get(97) != "Y"
+        if message[35] not in {"8", "9"} or is_unmarked_repeat:
             raise ExpectationFailed(f"FIX session {self._identity.local} got {message.raw!r}")
         self._answered[message[11]].set()
         if message[35] == "9" or message[17] in self._before_reset:

@@ -16,12 +16,12 @@ from exchange.protocols.fix.codec import FixMessage, whole_number
 from exchange.protocols.fix.connection import FixConnection
 from exchange.protocols.fix.session import FixSession
 from exchange.protocols.fix.validation import TagTolerance
+from exchange.services.fix.application.checkpoints import STAFF, SessionCheckpoints
 from exchange.services.fix.application.dispatcher import FixRequestDispatcher
 from exchange.services.fix.application.execution_reports.shared_feeds import MemberFeedRegistry
 from exchange.services.fix.application.instruments.listings import ListingResolver
 from exchange.services.fix.application.native_path.shared import NativePath
 from exchange.services.fix.application.peer import FixLogin, FixPeer, newest_seq
-from exchange.services.fix.checkpoints import STAFF, SessionCheckpoints
 from exchange.services.fix.config import Config, SessionConfig
 from exchange.services.fix.lost_orders import LostOrderFinder, settle_gap
 from exchange.services.fix.schedule import FixSessionSchedule

@@ -30,6 +30,7 @@ from exchange.model.market.order_limits import without_wire_units
 from exchange.protocols.fix.codec import FixMessage, fields, parse, whole_number
 from exchange.protocols.fix.connection import FixConnection
 from exchange.services.fix import restores
+from exchange.services.fix.application.checkpoints import is_session_of
 from exchange.services.fix.application.fields.parties import single_values
 from exchange.services.fix.application.fields.values import (
     SHORT_SALES,
@@ -40,7 +41,6 @@ from exchange.services.fix.application.fields.values import (
 )
 from exchange.services.fix.application.peer import newest_seq
 from exchange.services.fix.application.translation.quotes import QUOTE_TYPES, QuoteRequest
-from exchange.services.fix.checkpoints import is_session_of
 from exchange.services.fix.config import Config
 from exchange.services.fix.store import (
     DOUBTS,

@@ -22,11 +22,11 @@ TIME_SLICE_NS = 700_000
 async def run(ctx: Context[Config]) -> None:
     """Accept FIX sessions until cancelled."""
     from exchange.api.v1.fix_service_pb2 import DESCRIPTOR
-    from exchange.services.fix.buffered_store import BufferedStore, refuse_unapplied
-    from exchange.services.fix.checkpoints import (
+    from exchange.services.fix.application.checkpoints import (
         note_uncheckpointed_loss,
         write_missing_checkpoints,
     )
+    from exchange.services.fix.buffered_store import BufferedStore, refuse_unapplied
     from exchange.services.fix.gateway import FixGateway
     from exchange.services.fix.restores import RestoreWatch
     from exchange.services.fix.servicer import FixServicer

@@ -18,8 +18,8 @@ from exchange.model.store.namespaces import SESSION_SCOPES
 from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.native.topics import FIX as NATIVE
 from exchange.protocols.fix.codec import FIX42
+from exchange.services.fix.application.checkpoints import Checkpoint
 from exchange.services.fix.application.execution_reports import checkpoint_writer
-from exchange.services.fix.checkpoints import Checkpoint
 from exchange.services.fix.config import RESTORED_FILE
 from tests.exchange.services.fix.rig import Trader, gateway_process
 from tests.exchange.services.test_sharded import bring_up, take_down

@@ -11,10 +11,10 @@ import asyncio
 
 import msgspec
 
+from exchange.services.fix.application.checkpoints import Checkpoint
 from exchange.services.fix.application.execution_reports.recovery import SessionRecovery
 from exchange.services.fix.application.peer import FixPeer
 from exchange.services.fix.application.translation.order_ids import OrderIdScheme
-from exchange.services.fix.checkpoints import Checkpoint
 from exchange.services.runtime import Shard
 
 PERIOD_S = 60.0

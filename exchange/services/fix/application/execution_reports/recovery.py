@@ -20,12 +20,12 @@ from typing import NamedTuple
 from exchange.api.v1 import common_pb2 as api
 from exchange.client import OverloadedError, UnavailableError
 from exchange.protocols.gateway_link.reports import AnyReport
+from exchange.services.fix.application.checkpoints import SessionCheckpoints, may_lack_traces
 from exchange.services.fix.application.execution_reports import recovery_news
 from exchange.services.fix.application.execution_reports.report_writer import ExecutionReportWriter
 from exchange.services.fix.application.execution_reports.shared_feeds import RETRY_S
 from exchange.services.fix.application.peer import FixPeer, newest_seq
 from exchange.services.fix.application.translation.order_ids import OrderIdScheme, fix_order_id
-from exchange.services.fix.checkpoints import SessionCheckpoints, may_lack_traces
 from exchange.services.fix.store import NEW_SESSION, RECOVER, UNRECOVERED
 from exchange.services.runtime import Shard
 

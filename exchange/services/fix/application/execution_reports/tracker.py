@@ -40,6 +40,7 @@ from exchange.protocols.fix.codec import FixMessage, parse, timestamp
 from exchange.protocols.fix.tags import Tag
 from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
 from exchange.services.fix import restores
+from exchange.services.fix.application.checkpoints import is_session_of
 from exchange.services.fix.application.execution_reports import recovery_news
 from exchange.services.fix.application.execution_reports.checkpoint_writer import CheckpointWriter
 from exchange.services.fix.application.execution_reports.mass_cancel_parts import (
@@ -71,7 +72,6 @@ from exchange.services.fix.application.translation.order_ids import (
     stated_order_id,
 )
 from exchange.services.fix.application.translation.quotes import QuoteRequest
-from exchange.services.fix.checkpoints import is_session_of
 from exchange.services.fix.store import UnenteredOrder
 from exchange.services.runtime import Shard
 from exchange.services.runtime.state.rewinding import known_forks, last_kept
