@@ -30,7 +30,7 @@ from exchange.model.market.order_limits import without_wire_units
 from exchange.protocols.fix.codec import FixMessage, fields, parse, whole_number
 from exchange.protocols.fix.connection import FixConnection
 from exchange.services.fix import restores
-from exchange.services.fix.application.execution_reports.tracker import is_session_of
+from exchange.services.fix.application.checkpoints import is_session_of
 from exchange.services.fix.application.fields.parties import single_values
 from exchange.services.fix.application.fields.values import (
     SHORT_SALES,

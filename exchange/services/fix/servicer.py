@@ -11,6 +11,7 @@ from exchange.protocols.fix.acceptor import COMP_ID
 from exchange.protocols.fix.codec import SOH
 from exchange.rpc.call import Call
 from exchange.services.fix.gateway import FixGateway
+from exchange.services.fix.store import NUMBERS_SET
 
 LOG_ENTRIES_MAX = 10_000
 LOG_BYTES_MAX = 3_000_000
@@ -22,6 +23,7 @@ class FixServicer:
 
     def __init__(self, gateway: FixGateway) -> None:
         self._store = gateway.store
+        self._checkpoints = gateway.checkpoints
         self._acceptor = gateway.acceptor
         self._lost_orders = gateway.lost_orders
 
@@ -37,9 +39,10 @@ class FixServicer:
         name = request.comp_id
         while await self._acceptor.disconnect(name, "the operator is resetting the session"):
             pass  # a client may log on again at once
-        self._row(name)
+        row = self._row(name)
         if request.forget:
             self._store.delete(name)
+            await self._checkpoints(row.member, name).forget()
             return pb.ResetFixSessionResponse()
         journal = self._lost_orders.open(name)
         next_in, next_out = request.next_in or journal.next_in, request.next_out or journal.next_out
@@ -51,6 +54,7 @@ class FixServicer:
             journal.set_next_in(next_in)
             journal.next_out = next_out
             journal.accept_numbers()
+        journal.notes(NUMBERS_SET).put(0, 1)
         journal.log("event", f"sequence numbers set by {call.principal.name}")
         journal.commit()
         return pb.ResetFixSessionResponse(session=self._shown(self._row(name)))

@@ -148,7 +148,6 @@ class ExecutionReportWriter:
 
     def __init__(self, peer: FixPeer) -> None:
         self._peer = peer
-        self._write = peer.write
         self._is_native = bool(NATIVE) and peer.config.time_precision == "ms"
         self._has_fill_details = peer.config.fill_details
         # The events of a log entry share their time and units, so those are cached per entry.
@@ -177,7 +176,7 @@ class ExecutionReportWriter:
         """Whether an open order of this session has terms beyond price, quantity and flags."""
         return order_id in self.terms
 
-    def note_terms(self, report: AnyReport) -> None:
+    def note_terms(self, report: OrderState) -> None:
         """Remember an order's terms, which the API reports only when they change."""
         self.terms.put(fix_order_id(report), report.terms.SerializeToString())
 
@@ -252,7 +251,7 @@ class ExecutionReportWriter:
         self._send(order, head + self._order_fields(order, order.terms, units=units))
 
     def _send(self, order: OrderState, body: str) -> None:
-        self._write("8", self._completed(order, body))
+        self._peer.write("8", self._completed(order, body))
 
     def _completed(self, order: OrderState, body: str) -> str:
         """Add the echoed tags, the cause of a forced order and the fill details."""
