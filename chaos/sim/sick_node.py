@@ -177,7 +177,7 @@ class SickNodeRun(GrayRun):
         def crash() -> None:
             node.end(power=False, why="crashed")
 
-        down_ms, up_ms = self.world.between(500, 1_500), self.world.between(500, 2_500)
+        down_ms, up_ms = self.world.between(50, 1_500), self.world.between(500, 2_500)
         self._in_bouts(down_ms, up_ms, crash, node.start)
 
     def flapping_network(self, node: SimNode) -> None:

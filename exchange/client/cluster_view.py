@@ -154,7 +154,9 @@ class ClusterView(NamedTuple):
             if not node.connected:
                 found.append(f"{node.name} has no link to {register.primary}")
             elif node.kind == "data" and node.name not in register.in_sync:
-                found.append(f"{node.name} is not in sync")
+                alarms = leads.nodes[0].raised_alarms
+                why = [one.text for one in alarms if one.name == f"SLOW_MEMBER_{node.name}"]
+                found.append(": ".join([f"{node.name} is not in sync", *why]))
         return found
 
     def _newest_first(self) -> list[GetStatusResponse]:

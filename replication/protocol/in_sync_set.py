@@ -100,7 +100,7 @@ class InSyncSetManager:
                 del in_sync[name]
                 self._propose(f"{name} left: it acknowledges late", in_sync)
                 return
-        if primary.may_confirm or self._is_note_due:
+        if primary.needs_confirmation or self._is_note_due:
             state.propose(COMMIT_NOTE)
         elif self._restarts.chosen in in_sync:
             self._release_for_restart(self._restarts.chosen, in_sync)

@@ -3,9 +3,9 @@
 - A late member (`lateness.py`) leaves if another member was prompt over the same time. If all are
   late alike, removing one would cost a copy and gain nothing.
 - Before it returns, a node must be prompt and connected without a break for its *wait*. Each
-  departure lengthens the next wait, and each hour shortens it a little. So a node that keeps
-  flapping ends up changing the register about twice an hour, however fast it flaps.
-- No wait applies to a node without which nothing could commit.
+  departure lengthens the next wait (`penalty.py`).
+- No wait applies to a node without which nothing could commit. But each restart of a member needs a
+  register change too (rule 4), so one in a crash loop counts as silent until it has stayed up.
 - A new data directory, or `exctl cluster unfence`, clears a node's record.
 
 The records outlive a leadership but not the process. A new primary learns them again, at the cost
@@ -18,21 +18,18 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from replication.penalty import STEP_NS, Penalty
 from replication.protocol.follower_progress import FollowerProgress, Stage
 from replication.protocol.lateness import RECOVERED_NS, SLOW_FACTOR, AnswerTimer, LostTime
 from replication.protocol.messages import Hello
 from replication.protocol.node_state import NodeState
 from replication.protocol.timing import NS_PER_S
 
-ABSENT_STEP_NS: Final = 1 * NS_PER_S
-LATE_STEP_NS: Final = 5 * NS_PER_S
-"""What a departure adds to the next wait, if the node was silent or gone, and if it was late."""
+LATE_STEPS: Final = 5
+"""A departure for lateness lengthens the next wait by so many steps, and any other by one."""
 
-FORGIVEN_EVERY_NS: Final = 3_600 * NS_PER_S
-"""The next wait shrinks by ABSENT_STEP_NS in this time."""
-
-SECOND_COPY_CREDIT_NS: Final = 10 * NS_PER_S
-"""Taken off the wait of a node that would be the second copy, so that only flapping delays it."""
+SECOND_COPY_FREE_STEPS: Final = 10
+"""Taken off the wait of a node that may be the second copy, so that only flapping delays it."""
 
 RELIEF_DIVISOR: Final = 10
 """Shortens the wait of a node that could replace a late member."""
@@ -46,8 +43,9 @@ class _Record:
         lost_by_others_ns: what the other standby has cost since this one's bucket was empty.
         is_to_blame: it is late, and another member is not.
         absent_ns: when it was last disconnected or silent, or left the set.
-        wait_ns: the wait that its last departure set.
-        next_wait_ns: the wait that its next departure will set.
+        wait_ns: the wait that its last departure set; 0 once it has returned.
+        departures, restarts: give the next wait, and the time that a restarted member must stay up.
+        up_long_enough_ns: when that time ends.
     """
 
     timer: AnswerTimer = field(default_factory=AnswerTimer)
@@ -56,9 +54,10 @@ class _Record:
     lost_by_others_ns: int = 0
     is_to_blame: bool = False
     absent_ns: int = 0
-    departed_ns: int = 0
     wait_ns: int = 0
-    next_wait_ns: int = 0
+    departures: Penalty = field(default_factory=Penalty)
+    restarts: Penalty = field(default_factory=lambda: Penalty(SECOND_COPY_FREE_STEPS))
+    up_long_enough_ns: int = 0
 
     def calm_ns(self, now_ns: int) -> int:
         """How long the node has been neither absent nor late."""
@@ -66,7 +65,6 @@ class _Record:
 
     def recover(self) -> None:
         self.lost.recover()
-        self.lost_by_others_ns = 0
         self.is_to_blame = False
 
 
@@ -98,7 +96,9 @@ class LateMembers:
             return False
         state = self._state
         if not other_members:
-            return state.one_copy_is_enough and self.is_flapping(name)
+            present_ns = state.now_ns - record.absent_ns
+            credit_ns = SECOND_COPY_FREE_STEPS * STEP_NS
+            return state.one_copy_is_enough and present_ns < record.wait_ns - credit_ns
         wait_ns = record.wait_ns
         if all(map(self.is_late, other_members)):
             wait_ns //= RELIEF_DIVISOR
@@ -106,15 +106,12 @@ class LateMembers:
             wait_ns += RECOVERED_NS
         return record.calm_ns(state.now_ns) < wait_ns
 
-    def is_flapping(self, name: str) -> bool:
-        """Whether a standby has failed so often that it must wait even as the second copy."""
+    def is_in_crash_loop(self, name: str) -> bool:
+        """Whether a member has restarted so often that it must first stay up for a while."""
         record = self._records.get(name)
-        if record is None:
-            return False
-        present_ns = self._state.now_ns - record.absent_ns
-        return present_ns < record.wait_ns - SECOND_COPY_CREDIT_NS
+        return record is not None and self._state.now_ns < record.up_long_enough_ns
 
-    def on_hello(self, name: str, hello: Hello) -> None:
+    def on_hello(self, name: str, hello: Hello, *, is_member: bool) -> None:
         """Note which process and directory a standby has. A restart may have cured its lateness."""
         state = self._state
         if name not in state.plan.data_nodes():
@@ -124,6 +121,9 @@ class LateMembers:
             record = self._records[name] = _Record()
         elif record.hello is not None and record.hello.boot_id != hello.boot_id:
             record.recover()
+            if is_member:
+                record.up_long_enough_ns = state.now_ns + record.restarts.delay_ns(state.now_ns)
+                record.restarts.add(state.now_ns)
         record.hello = hello
         record.timer.reset()
 
@@ -133,11 +133,8 @@ class LateMembers:
         if record is None:
             return
         now_ns = self._state.now_ns
-        forgiven_ns = (now_ns - record.departed_ns) * ABSENT_STEP_NS // FORGIVEN_EVERY_NS
-        record.wait_ns = max(record.next_wait_ns - forgiven_ns, 0)
-        step_ns = LATE_STEP_NS if record.is_to_blame else ABSENT_STEP_NS
-        record.next_wait_ns = record.wait_ns + step_ns
-        record.departed_ns = now_ns
+        record.wait_ns = record.departures.delay_ns(now_ns)
+        record.departures.add(now_ns, LATE_STEPS if record.is_to_blame else 1)
         record.absent_ns = now_ns
         if not record.is_to_blame:
             record.recover()
@@ -155,34 +152,39 @@ class LateMembers:
 
     def on_tick(
         self,
-        answering: Mapping[str, FollowerProgress],
+        peers: Mapping[str, FollowerProgress],
+        answering: Collection[str],
         counted: Collection[str],
         usual_flush_ns: int,
     ) -> None:
         """Time the standbys, and update their records and alarms.
 
         Args:
-            answering: the followers that are connected and not silent.
+            peers: the connected followers.
+            answering: those that are not silent.
             counted: those that commits wait for.
             usual_flush_ns: of this node's disk.
         """
         state = self._state
         losses = {}
         for name, record in self._records.items():
-            peer = answering.get(name)
-            if peer is None:
+            if name not in answering:
                 record.absent_ns = state.now_ns
-            # A node that is catching up is behind through no fault.
-            is_judged = name in counted or record.lost.is_late
-            if peer is not None and peer.stage is Stage.STREAMING and is_judged:
-                losses[name] = record.timer.lost_ns(state.now_ns, peer, state.tail, usual_flush_ns)
-            else:
+            peer = peers.get(name)
+            if peer is None or peer.stage is not Stage.STREAMING:
                 record.timer.reset()
+                continue
+            is_joining = name not in counted and not record.lost.is_late
+            losses[name] = record.timer.lost_ns(
+                state.now_ns, peer, state.tail, usual_flush_ns, is_joining=is_joining
+            )
         for name in losses:
             self._add_loss(name, losses, counted)
         for name, record in self._records.items():
             is_member = name in counted
-            recovery_ns = RECOVERED_NS if is_member else RECOVERED_NS + record.wait_ns
+            if is_member:
+                record.wait_ns = 0
+            recovery_ns = RECOVERED_NS + record.wait_ns
             if record.lost.is_late and record.calm_ns(state.now_ns) >= recovery_ns:
                 record.recover()
             state.alarm(f"SLOW_MEMBER_{name}", self._alarm_text(name, is_member=is_member))
@@ -207,7 +209,12 @@ class LateMembers:
         if heard_ns is None or state.now_ns - heard_ns > RECOVERED_NS:
             return ""  # It is down, which its status shows.
         check = "check its disk, its CPU and the network"
-        if is_member and not self.is_flapping(name):
+        if is_member:
+            if self.is_in_crash_loop(name):
+                return (
+                    f"{name} keeps restarting: read its log. It counts as a copy again once it has "
+                    f"stayed up for a while, or at once after `exctl cluster unfence {name}`"
+                )
             if record.is_to_blame or record.lost.is_lasting:
                 return f"{name} acknowledges late, and orders wait for it: {check}"
             return ""

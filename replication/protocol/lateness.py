@@ -22,6 +22,9 @@ BUDGET_NS: Final = 800 * MS
 TOLERATED_PERCENT: Final = 1
 """A node is late once it has cost BUDGET_NS more than this share of the time."""
 
+WAIT_MAX_NS: Final = BUDGET_NS * 3 // 4
+"""The most that one wait counts, so that a single hiccup makes no node late."""
+
 RELAPSE_NS: Final = BUDGET_NS // 4
 """The budget of a node that is already late. Each time that it is spent, the node stays late."""
 
@@ -60,7 +63,7 @@ class LostTime:
         """Add lost time. Returns whether the bucket has overflowed, which empties it."""
         leaked_ns = (now_ns - self._updated_ns) * TOLERATED_PERCENT // 100
         self._updated_ns = now_ns
-        self.level_ns = max(self.level_ns - leaked_ns, 0) + min(lost_ns, BUDGET_NS)
+        self.level_ns = max(self.level_ns - leaked_ns, 0) + min(lost_ns, WAIT_MAX_NS)
         if self.level_ns < (RELAPSE_NS if self.is_late else BUDGET_NS):
             return False
         self._lost_while_late_ns += self.level_ns
@@ -70,7 +73,6 @@ class LostTime:
 
     def recover(self) -> None:
         """End the lateness."""
-        self.level_ns = 0
         self.late_ns = None
         self._lost_while_late_ns = 0
 
@@ -94,23 +96,37 @@ class _AwaitedAnswer:
 class AnswerTimer:
     """Times one follower's answers, one at a time.
 
-    It looks only at ticks, so it costs nothing per entry and works under a native grant. Only an
-    answer that is still missing at a tick counts, so a primary that reads late blames nobody.
+    It looks only at ticks, so it costs nothing per entry and works under a native grant.
     """
 
     def __init__(self) -> None:
         self._awaited: _AwaitedAnswer | None = None
+        self._last_wait_ns: int | None = None
 
     def reset(self) -> None:
-        """Stop waiting for the present answer."""
+        """Stop waiting for the present answer, and forget the last."""
         self._awaited = None
+        self._last_wait_ns = None
 
     def lost_ns(
-        self, now_ns: int, peer: FollowerProgress, tail: LogTail, usual_flush_ns: int
+        self,
+        now_ns: int,
+        peer: FollowerProgress,
+        tail: LogTail,
+        usual_flush_ns: int,
+        *,
+        is_joining: bool = False,
     ) -> int:
-        """The time lost since the last call. `usual_flush_ns` is that of the primary's disk."""
+        """The time lost since the last call.
+
+        Args:
+            usual_flush_ns: of the primary's disk.
+            is_joining: it may be catching up, so it loses no time while its waits get shorter.
+        """
         awaited = self._awaited
         if awaited is None or _has_answered(peer, awaited):
+            if awaited is not None and awaited.index:
+                self._last_wait_ns = now_ns - awaited.since_ns
             self._awaited = _next_answer(now_ns, peer, tail)
             return 0
         waited_ns = now_ns - awaited.since_ns
@@ -120,8 +136,10 @@ class AnswerTimer:
         delay_ns = waited_ns - peer.round_trip_ns
         if delay_ns <= max(SLOW_NS, SLOW_FACTOR * own_flush_ns):
             return 0
-        lost_ns = delay_ns - awaited.counted_ns
-        awaited.counted_ns = delay_ns
+        if is_joining and (self._last_wait_ns is None or waited_ns < self._last_wait_ns * 3 // 4):
+            return 0
+        lost_ns = min(delay_ns, WAIT_MAX_NS) - awaited.counted_ns
+        awaited.counted_ns += lost_ns
         return lost_ns
 
 

@@ -113,12 +113,6 @@ class Primary:
         """Whether a member that has restarted waits for a change of the register (rule 4)."""
         return any(map(self._is_unconfirmed, self._counts_from_version))
 
-    @property
-    def may_confirm(self) -> bool:
-        """Whether to make that change now. A member in a crash loop must first stay up."""
-        unconfirmed = filter(self._is_unconfirmed, self._counts_from_version)
-        return any(not self.members.is_flapping(name) for name in unconfirmed)
-
     def match_of(self, name: str) -> int:
         """A member's flushed index, as far as it counts for a commit."""
         return 0 if self._is_unconfirmed(name) else self._flushed_index_of(name)
@@ -195,10 +189,9 @@ class Primary:
         if is_counted:  # Commits wait for it, even if it is a spare that has reconnected.
             peer.gets_uncommitted = True
         self.peers[name] = peer
-        self.members.on_hello(name, hello)
+        self.members.on_hello(name, hello, is_member=is_counted)
         has_restarted = self._boot_ids.get(name) != hello.boot_id
         if has_restarted and is_counted:
-            self.members.on_departure(name)
             # A pending change may have won before the restart, so only a later one confirms.
             pending = state.change.pending
             newest_version = pending.new.version if pending else state.register.version
@@ -278,10 +271,9 @@ class Primary:
                 peer.asked_ns = state.now_ns
                 self.ask_hello(name, "an earlier step was not answered")
             self.stream.pump(peer)
-        answering = {
-            name: peer for name, peer in self.peers.items() if not self.is_unresponsive(peer)
-        }
-        self.members.on_tick(answering, self.counted_members(), self._health.own.usual_flush_ns)
+        answering = [name for name, peer in self.peers.items() if not self.is_unresponsive(peer)]
+        usual_flush_ns = self._health.own.usual_flush_ns
+        self.members.on_tick(self.peers, answering, self.counted_members(), usual_flush_ns)
         if state.now_ns - self._hellos_asked_ns >= state.timing.retry:
             self._hellos_asked_ns = state.now_ns
             for name in state.links:
@@ -298,7 +290,6 @@ class Primary:
         self._began_ns = shifted(self._began_ns)
         self._flush_progress_ns = shifted(self._flush_progress_ns)
         self._hand_over.on_resume(still_ns)
-        self.members.on_resume()
         self._acked_ns = {name: shifted(acked_ns) for name, acked_ns in self._acked_ns.items()}
         for peer in self.peers.values():
             peer.heard_ns = shifted(peer.heard_ns)
@@ -367,6 +358,8 @@ class Primary:
         """Whether a member has not answered or flushed for `shrink`, or has another disk now."""
         state = self._state
         if name == self._failed_primary or state.chance("hasty shrink"):
+            return True
+        if self._is_unconfirmed(name) and self.members.is_in_crash_loop(name):
             return True
         silent_since_ns = self._acked_ns.get(name, self._began_ns)
         peer = self.peers.get(name)

@@ -451,7 +451,7 @@ class Replica:
         roles.check_handshakes()
         history_rank.announce(state)
         if roles.primary is not None and roles.membership is not None:
-            self._record_pause(gap_ns - busy_ns)
+            self._record_gap(gap_ns, busy_ns)
             roles.primary.on_tick(write_waits=write_waits)
             is_switching = bool(roles.requests.transfer_to)
             successor = roles.primary.check_hand_over(is_switching=is_switching)
@@ -467,14 +467,14 @@ class Replica:
         roles.requests.on_tick(roles.primary)
         return self._finish_input()
 
-    def _record_pause(self, idle_ns: int) -> None:
-        """As primary, count the time between two ticks as a pause if no sleep explains it."""
+    def _record_gap(self, gap_ns: int, busy_ns: int) -> None:
+        """As primary, account for a time between two ticks that no sleep explains."""
         health = self._roles.health
-        longest_sleep_ns = min(self._state.timing.heartbeat, REST_MAX)
-        is_pause = idle_ns > longest_sleep_ns + 2 * SLOW_NS
-        health.on_primary_tick(idle_ns if is_pause else 0)
-        if is_pause:
+        late_tick_ns = min(self._state.timing.heartbeat, REST_MAX) + SLOW_NS
+        if gap_ns > late_tick_ns:  # The standbys' answers may have arrived, and not been read yet.
             health.members.on_resume()
+        idle_ns = gap_ns - busy_ns
+        health.on_primary_tick(idle_ns if idle_ns > late_tick_ns + SLOW_NS else 0)
 
     def rest_ns(self) -> int:
         """How long the shell may sleep after a tick if no input arrives; 0 = tick soon."""

@@ -21,7 +21,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from replication.identity import DATA, PROMOTED
+from replication.identity import DATA, DR, PROMOTED
+from replication.penalty import Penalty
 from replication.protocol.disaster_recovery import LOSS_EPOCHS
 from replication.protocol.follower import Follower
 from replication.protocol.history_rank import takeover_delay_ns
@@ -32,6 +33,9 @@ from replication.protocol.node_state import NodeState
 
 UNHEARD_DOUBLINGS_MAX: Final = 6
 """How often the wait for a primary that was never heard doubles, from `grace` on."""
+
+FUTILE_TAKEOVERS_FREE: Final = 5
+"""So many recent takeovers after which nothing could commit cause no delay of the next such one."""
 
 
 class Takeover:
@@ -48,6 +52,7 @@ class Takeover:
         self._is_primary_unheard = False  # only the register has named the present one
         self._idle_leaderships = 0  # in a row, without a commit or a word from another primary
         self._committed_at_takeover = 0
+        self._futile_takeovers = Penalty(FUTILE_TAKEOVERS_FREE)
         self._offer_epoch = 0  # the epoch in which this node last accepted a planned switch
         self._offer_until_ns = 0  # when that switch times out
         self._forced_until_ns = 0  # when an operator's request to take over times out
@@ -151,8 +156,24 @@ class Takeover:
         )
         if is_forced or state.now_ns >= self._due_ns() or state.chance("hasty takeover"):
             self._forced_until_ns = 0
+            if self._is_futile:
+                self._futile_takeovers.add(state.now_ns)
             fence = self._forced_fence if is_forced else {}
             self._propose_failover(fence)
+
+    @property
+    def _is_futile(self) -> bool:
+        """Whether a takeover would only give an operator a primary to ask, but commit nothing.
+
+        While the link between the last two copies flaps, they would depose each other at each flap.
+        """
+        state = self._state
+        register = state.register
+        if state.one_copy_is_enough or register.primary == state.me.name:
+            return False
+        kinds = {DATA, DR} if register.on_single_copy == "spare" else {DATA}
+        others = state.links.keys() - {register.primary, *register.fenced}
+        return not any(state.plan.kind(name) in kinds for name in others)
 
     def on_offer(self, offer: TransferOffer) -> None:
         """Accept the primary's offer of the lead by proposing a takeover, or refuse it."""
@@ -322,6 +343,8 @@ class Takeover:
             due_ns = max(due_ns, self._stale_since_ns + 4 * timing.retry)
         if self._has_seen_no_primary:
             due_ns = max(due_ns, self._started_ns + timing.boot_grace)
+        if self._is_futile:
+            due_ns += self._futile_takeovers.delay_ns(state.now_ns)
         position = 1 + state.plan.rank(state.me.name)
         return due_ns + position * timing.stagger + takeover_delay_ns(state)
 

@@ -21,7 +21,7 @@ from pysyncobj import SyncObj, SyncObjConf
 from pysyncobj.journal import Journal
 
 from replication.raft.journal import RaftHalted, RaftJournal
-from replication.raft.lead import LeadershipRequestPacer
+from replication.raft.lead import CandidacyPacer, LeadershipRequestPacer
 from replication.raft.transport import REGULAR, RaftTransport
 
 BATCH_BYTES: Final = 16 * 1024 * 1024
@@ -105,6 +105,7 @@ class RaftCore:
         self._journal = journal
         self._preferred = settings.preferred if settings.preferred in settings.voters else ""
         self._wish = LeadershipRequestPacer(self.now())
+        self._candidacy = CandidacyPacer(self.now())
         others = tuple(name for name in settings.voters if name != settings.node)
         self._transport = RaftTransport(
             journal,
@@ -151,11 +152,17 @@ class RaftCore:
     def tick(self) -> None:
         """Elections, heartbeats, commitment, application; when `due_s` is over or after input."""
         self._check()
+        transport = self._transport
+        self._candidacy.on_tick(self.now())
         if self._journal.is_on_probation:  # standing would only raise its term beyond the leader's
             self._stand_in(max(self._settings.election_s))
         elif not self.is_leader:
+            self._postpone_if_patient()
             self._stand_for_one_left_out()
+        term = self.term
         self._raft.doTick(0.0)
+        if self.term > term:
+            self._candidacy.on_stood(self.now(), transport.leader_heard_s, transport.prompted_s)
         self._journal.applied_index = self._raft.raftLastApplied
         self._hand_over()
         self._journal.sync()
@@ -231,6 +238,13 @@ class RaftCore:
 
     def _stand_in(self, seconds: float) -> None:
         self._raft._SyncObj__raftElectionDeadline = self.now() + seconds  # noqa: SLF001  # no other way
+
+    def _postpone_if_patient(self) -> None:
+        transport = self._transport
+        contact_s = max([transport.leader_heard_s, *transport.linked_since_s.values()])
+        must_wait = self._candidacy.must_wait(self.now(), contact_s, transport.prompted_s)
+        if must_wait and self.due_s() < HEARTBEAT_S:
+            self._stand_in(HEARTBEAT_S)
 
     def _stand_for_one_left_out(self) -> None:
         transport = self._transport

@@ -8,6 +8,9 @@ though it reaches the third. Therefore:
   disconnected, or the leader would have stepped down. It reaches both, so it takes the lead.
 - The preferred voter asks for the lead back once it has been connected to all others for a while.
 
+Each election adds an entry to the journal, so a voter that flaps must not keep causing them. The
+preferred one waits longer before each request, and one that has often stood becomes patient.
+
 Without the preferred voter, the others use disjoint election timeouts to avoid split votes.
 """
 
@@ -15,6 +18,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from typing import Final, NamedTuple
+
+from replication.penalty import Penalty
 
 GOES_ON_S: Final = 0.15
 """A leader that is still heard this long after a vote request did not receive that request."""
@@ -30,6 +35,20 @@ The first wins before `register.HEALTHY_S` expires. The next stands if the first
 
 LINKED_S: Final = 2.0
 """How long the preferred voter must be fully connected before each request for leadership."""
+
+ELECTIONS_FREE: Final = 6
+"""So many recent elections of one voter's making do not slow it down."""
+
+PATIENCE_S: Final = 2.0
+"""How long a patient voter bears the leader's silence.
+
+A link that stays silent closes before then, and a voter without links does not stand.
+"""
+
+PAUSE_S: Final = 0.25
+"""A longer gap between two ticks means that the process was paused."""
+
+_NS_PER_S: Final = 1e9
 
 
 def election_timeout_s(node: str, voters: Iterable[str], preferred: str) -> tuple[float, float]:
@@ -77,13 +96,55 @@ class LeadershipRequestPacer:
 
     def __init__(self, now_s: float) -> None:
         self._asked_s = now_s
+        self._requests = Penalty(ELECTIONS_FREE)
 
     def is_due(
         self, now_s: float, others: Iterable[str], linked_since: Mapping[str, float]
     ) -> bool:
         """Whether to ask now; `linked_since` has the others that are linked."""
         newest_s = max(linked_since.get(name, now_s) for name in others)
-        if now_s - max(newest_s, self._asked_s) < LINKED_S:
+        now_ns = int(now_s * _NS_PER_S)
+        wait_s = LINKED_S + self._requests.delay_ns(now_ns) / _NS_PER_S
+        if now_s - max(newest_s, self._asked_s) < wait_s:
             return False
         self._asked_s = now_s
+        self._requests.add(now_ns)
         return True
+
+
+class CandidacyPacer:
+    """Makes a Raft voter that keeps losing the leader wait for evidence before it stands again.
+
+    The fault is then probably its own. It stands at its usual time if another voter has asked for
+    votes too, so a lost leader is replaced as quickly as ever unless both others are patient.
+    """
+
+    def __init__(self, now_s: float) -> None:
+        self._candidacies = Penalty(ELECTIONS_FREE)
+        self._stood_s = float("-inf")
+        self._ticked_s = now_s
+        self._resumed_s = now_s
+
+    def on_tick(self, now_s: float) -> None:
+        if now_s - self._ticked_s > PAUSE_S:
+            self._resumed_s = now_s
+        self._ticked_s = now_s
+
+    def must_wait(self, now_s: float, contact_s: float, prompted_s: float) -> bool:
+        """Whether not to stand yet, although the election timeout is over.
+
+        Args:
+            contact_s: when the leader was last heard, or a link came up.
+            prompted_s: when another voter last asked for a vote, or asked this one to stand.
+        """
+        is_patient = self._candidacies.delay_ns(int(now_s * _NS_PER_S)) > 0
+        is_prompted = now_s - prompted_s < PATIENCE_S
+        return (
+            is_patient and not is_prompted and now_s - max(contact_s, self._resumed_s) < PATIENCE_S
+        )
+
+    def on_stood(self, now_s: float, leader_heard_s: float, prompted_s: float) -> None:
+        """Record a candidacy. Only the first after each loss of the leader counts."""
+        if leader_heard_s > self._stood_s and now_s - prompted_s >= PATIENCE_S:
+            self._candidacies.add(int(now_s * _NS_PER_S))
+        self._stood_s = now_s

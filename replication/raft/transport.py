@@ -107,6 +107,7 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
         self._went_back: dict[str, tuple[int, int]] = {}
         self._answer_index: int | None = None
         self.leader_heard_s = float("-inf")
+        self.prompted_s = float("-inf")  # the last RequestVote or TimeoutNow
         self.answered_s: dict[str, float] = {}
         self.matched: dict[str, int] = {}
         self.linked_since_s: dict[str, float] = {}
@@ -216,6 +217,8 @@ class RaftTransport(Transport):  # type: ignore[misc]  # pysyncobj is untyped
             return
         term, is_leader = self._raft.raftCurrentTerm, self._raft._isLeader()  # noqa: SLF001
         self.peers.heard(peer, message)
+        if isinstance(message, (RequestVote, TimeoutNow)):
+            self.prompted_s = self._now()
         match message:
             case RequestVote():
                 if is_leader or not self._hears_another_leader(peer):

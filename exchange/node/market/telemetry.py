@@ -140,7 +140,8 @@ def _health(own: NodeStatus, peers: list[NodeStatus]) -> Iterator[Metric]:
     bound = math.inf if error_ns is None else error_ns / 1e9
     yield GaugeMetricFamily("exchange_clock_error_seconds", "Inf = unsynchronised", value=bound)
     if peers and own.role == PRIMARY:
-        copies = sum(node.in_sync for node in (own, *peers))
+        # The register keeps listing a dead member while no other copy can replace it.
+        copies = own.in_sync + sum(peer.in_sync and peer.connected for peer in peers)
         yield GaugeMetricFamily("exchange_in_sync_copies", "Copies of the log", value=copies)
         lag = GaugeMetricFamily("exchange_follower_lag_seconds", "Lag", labels=["follower"])
         for peer in peers:

@@ -6,15 +6,15 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from replication.penalty import Penalty
 from replication.protocol import messages as m
 from replication.protocol.effects import SendMessage
 from replication.protocol.follower_progress import FollowerProgress
 from replication.protocol.health import HealthReadings
-from replication.protocol.late_members import LateMembers
 from replication.protocol.lateness import AnswerTimer, LostTime
 from replication.protocol.timing import MS
 from tests.replication.lab import Lab
-from tests.replication.lone_node import START, append, at, hello_of, node_state
+from tests.replication.lone_node import START, append, hello_of, node_state
 
 HOUR_MS = 3_600_000
 
@@ -139,33 +139,101 @@ def test_a_node_in_a_crash_loop_waits_longer_each_time(nodes, waits_s):
         assert ms_until_it_returns(lab, "b") == pytest.approx(1_000 * wait_s, abs=100)
 
 
+def commits(lab):
+    index = lab.primary().propose(b"entry")
+    lab.deliver()
+    return lab.primary().replica.committed_index == index
+
+
+def restart_at_once(lab, name):
+    """The node is back before the primary would remove it."""
+    lab.kill(name)
+    lab.run(100)
+    lab.restart(name)
+    lab.run(500)
+
+
 def test_a_crash_loop_of_the_only_standby_stops_changing_a_paused_register():
     lab = Lab("a", "b", mode="pause").settle()
     for _ in range(20):
-        crash(lab, "b")
-        lab.run(1_000)
+        restart_at_once(lab, "b")
     version = lab.register.version
-    crash(lab, "b")
-    lab.run(1_000)
+    restart_at_once(lab, "b")
     assert lab.register.version == version
-    assert "keeps failing" in alarms(lab)["SLOW_MEMBER_b"]
-    lab.run(12_000)
-    index = lab["a"].propose(b"entry")
-    lab.deliver()
-    assert lab["a"].replica.committed_index == index
+    assert "keeps restarting" in alarms(lab)["SLOW_MEMBER_b"]
+    assert "degrade" in lab["a"].replica.pause
+    lab.run(10_000)
+    assert commits(lab)
 
 
-def test_a_year_of_the_worst_flapping_fills_under_an_eighth_of_the_register():
-    """The node fails again as soon as it has returned. The register holds 200,000 changes."""
-    state = node_state(nodes="abc")
-    judge = LateMembers(state)
-    now_ms = changes = 0
-    while now_ms < 365 * 24 * HOUR_MS:
-        judge.on_departure("c")
-        wait_ms = judge._records["c"].wait_ns // MS  # noqa: SLF001
-        now_ms += wait_ms + 1
-        at(state, now_ms)
-        assert not judge.must_wait("c", ["b"])
+def test_a_third_copy_that_restarts_too_quickly_to_be_missed_never_stops_commits():
+    lab = three()
+    for _ in range(20):
+        restart_at_once(lab, "c")
+        assert commits(lab)
+    assert members(lab) == "ab"
+
+
+def test_old_departures_delay_neither_a_needed_restart_nor_a_reconnect():
+    lab = three()
+    for _ in range(4):
+        trade(lab, 2_000, slow="c")
+        ms_until_it_returns(lab, "c")
+    lab.cut("a", "c")
+    lab.run(30)
+    lab.link_all()
+    lab.run(30)
+    assert alarms(lab) == {}
+    lab.kill("b")
+    restart_at_once(lab, "c")
+    assert commits(lab)
+
+
+def test_a_single_pause_of_under_a_second_removes_nobody():
+    lab = three()
+    version = lab.register.version
+    trade(lab, 950, slow="c", flush_ms=950)
+    lab.run(100)
+    assert (lab.register.version, alarms(lab)) == (version, {})
+
+
+def test_a_joiner_that_never_catches_up_is_late_and_does_not_stand_against_a_grant():
+    lab = three()
+    crash(lab, "c")
+    trade(lab, 3_000, slow="c")
+    assert (members(lab), list(alarms(lab))) == ("ab", ["SLOW_MEMBER_c"])
+    assert lab["a"].replica.grantor.why_not() == ""
+
+
+def test_a_joiner_that_gains_ground_is_not_late():
+    lab = three()
+    crash(lab, "c")
+    for flush_ms in (900, 600, 400, 250, 150):
+        trade(lab, flush_ms, slow="c", flush_ms=flush_ms)
+    assert ms_until_it_returns(lab, "c") <= 100
+
+
+def test_a_primary_that_reads_late_blames_no_standby():
+    """Each busy gap ends with a tick, before the answers that arrived in it are read."""
+    lab = three()
+    for _ in range(40):
+        lab["a"].propose(b"entry")
+        for gap_ms in (0, 120):
+            lab.now += gap_ms * MS
+            lab["a"].perform(lab["a"].replica.on_tick(lab.now, busy_ns=gap_ms * MS))
+        lab.deliver()
+        lab.run(100)
+    assert alarms(lab) == {}
+
+
+def test_a_year_of_the_fastest_flapping_fills_under_an_eighth_of_the_register():
+    """Each repeat makes two of the register's 200,000 changes."""
+    penalty = Penalty()
+    now_ns = changes = 0
+    while now_ns < 365 * 24 * HOUR_MS * MS:
+        wait_ns = penalty.delay_ns(now_ns)
+        penalty.add(now_ns)
+        now_ns += wait_ns
         changes += 2
     assert changes < 25_000
 
@@ -213,7 +281,7 @@ def stutter(lab, seconds, *, busy_ms=0, reporting="bc"):
 def test_a_primary_that_does_not_run_hands_over_but_a_busy_one_stays(busy_ms, reporting, leads):
     lab = three()
     stutter(lab, 13, busy_ms=busy_ms, reporting=reporting)
-    assert (lab.primary().name == "a") == leads
+    assert all(value.primary == "a" for value in lab.history) == leads
 
 
 def test_a_primary_of_release_0_5_gets_the_report_that_it_knows():

@@ -79,6 +79,18 @@ def test_two_members_that_cannot_reach_each_other_depose_each_other_ever_less_of
     assert lab.primary().replica.committed_index == 1
 
 
+def test_a_flapping_link_between_the_last_two_copies_stops_causing_takeovers():
+    lab = Lab("a", "b", mode="pause").settle()
+    epochs = []
+    for _ in range(20):
+        lab.cut("a", "b")
+        lab.run(800)
+        lab.link_all()
+        lab.run(300)
+        epochs.append(lab.register.epoch)
+    assert epochs[0] < epochs[-5] == epochs[-1]
+
+
 @pytest.mark.parametrize("mode", ["pause", "spare", "continue"])
 @pytest.mark.parametrize("nodes", ["ab", "abc"])
 def test_the_register_tells_a_planned_switch_from_a_failover(nodes, mode):

@@ -88,3 +88,40 @@ def test_losing_a_follower_does_not_change_the_leader(clock: Clock) -> None:
     assert without_a_leader_s(cluster, 5.0) == 0
     assert cluster.leader() == ARBITER
     assert set(cluster.voters) == set(NAMES)
+
+
+def flap(cluster: Cluster, pairs: list[str], times: int, *, is_reset: bool = False) -> int:
+    """Cut links for 1.2 s of every 4 s; return by how many entries the journal has grown."""
+    before = max(voter.log_length() for voter in cluster.voters.values())
+    for _ in range(times):
+        for pair in pairs:
+            cluster.network.cut(*pair)
+            if is_reset:
+                cluster.network.break_link(*pair)
+        cluster.run(1.2)
+        cluster.network.heal()
+        cluster.run(2.8)
+    return max(voter.log_length() for voter in cluster.voters.values()) - before
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_reset", [False, True])
+@pytest.mark.parametrize("pairs", [["ac", "bc"], ["ab", "bc"], ["ac"]], ids="+".join)
+@pytest.mark.parametrize("preferred", [ARBITER, ""])
+def test_flapping_soon_stops_adding_entries(preferred, pairs, is_reset) -> None:
+    """Each election adds one, so a flap every few seconds would fill the journal within a week."""
+    with simulated(1) as clock:
+        cluster = Cluster(clock, is_ours=True, preferred=preferred)
+        cluster.start()
+        cluster.run(5.0)
+        flap(cluster, pairs, 30, is_reset=is_reset)
+        assert flap(cluster, pairs, 10, is_reset=is_reset) <= 4
+
+
+def test_a_patient_voter_does_not_delay_the_replacement_of_a_lost_leader() -> None:
+    with simulated(1) as clock:
+        cluster = led_by_the_arbiter(clock)
+        flap(cluster, ["ab", "ac"], 8)
+        cluster.run(10.0)
+        cluster.crash(cluster.leader())
+        assert without_a_leader_s(cluster, 3.0) < 0.5
