@@ -28,7 +28,7 @@ from replication.protocol.timing import NS_PER_S
 LATE_STEPS: Final = 5
 """A departure for lateness lengthens the next wait by so many steps, and any other by one."""
 
-SECOND_COPY_FREE_STEPS: Final = 10
+SECOND_COPY_CREDIT_NS: Final = 10 * STEP_NS
 """Taken off the wait of a node that may be the second copy, so that only flapping delays it."""
 
 RELIEF_DIVISOR: Final = 10
@@ -56,7 +56,7 @@ class _Record:
     absent_ns: int = 0
     wait_ns: int = 0
     departures: Penalty = field(default_factory=Penalty)
-    restarts: Penalty = field(default_factory=lambda: Penalty(SECOND_COPY_FREE_STEPS))
+    restarts: Penalty = field(default_factory=Penalty)
     up_long_enough_ns: int = 0
 
     def calm_ns(self, now_ns: int) -> int:
@@ -97,8 +97,7 @@ class LateMembers:
         state = self._state
         if not other_members:
             present_ns = state.now_ns - record.absent_ns
-            credit_ns = SECOND_COPY_FREE_STEPS * STEP_NS
-            return state.one_copy_is_enough and present_ns < record.wait_ns - credit_ns
+            return state.one_copy_is_enough and present_ns < record.wait_ns - SECOND_COPY_CREDIT_NS
         wait_ns = record.wait_ns
         if all(map(self.is_late, other_members)):
             wait_ns //= RELIEF_DIVISOR
@@ -109,7 +108,14 @@ class LateMembers:
     def is_in_crash_loop(self, name: str) -> bool:
         """Whether a member has restarted so often that it must first stay up for a while."""
         record = self._records.get(name)
-        return record is not None and self._state.now_ns < record.up_long_enough_ns
+        if record is None:
+            return False
+        state = self._state
+        has_other_copy = any(
+            other in state.register.in_sync for other in state.links if other != name
+        )
+        credit_ns = 0 if has_other_copy else SECOND_COPY_CREDIT_NS
+        return state.now_ns < record.up_long_enough_ns - credit_ns
 
     def on_hello(self, name: str, hello: Hello, *, is_member: bool) -> None:
         """Note which process and directory a standby has. A restart may have cured its lateness."""
@@ -122,8 +128,10 @@ class LateMembers:
         elif record.hello is not None and record.hello.boot_id != hello.boot_id:
             record.recover()
             if is_member:
+                was_confirmed = not self.is_in_crash_loop(name)  # which changed the register
                 record.up_long_enough_ns = state.now_ns + record.restarts.delay_ns(state.now_ns)
-                record.restarts.add(state.now_ns)
+                if was_confirmed:
+                    record.restarts.add(state.now_ns)
         record.hello = hello
         record.timer.reset()
 

@@ -136,7 +136,7 @@ class AnswerTimer:
         delay_ns = waited_ns - peer.round_trip_ns
         if delay_ns <= max(SLOW_NS, SLOW_FACTOR * own_flush_ns):
             return 0
-        if is_joining and (self._last_wait_ns is None or waited_ns < self._last_wait_ns * 3 // 4):
+        if is_joining and (self._last_wait_ns is None or waited_ns < self._last_wait_ns * 9 // 10):
             return 0
         lost_ns = min(delay_ns, WAIT_MAX_NS) - awaited.counted_ns
         awaited.counted_ns += lost_ns

@@ -55,6 +55,16 @@ def why_nobody_leads(state: NodeState, recovery: LogRecovery | None = None) -> s
     return _why_no_member_leads(state)
 
 
+def why_takeover_waits(state: NodeState) -> str:
+    """The alarm text of a node that delays a takeover, because it has made many in vain."""
+    primary = state.register.primary
+    return (
+        f"no leader: the link to {primary} keeps failing, and this node could acknowledge nothing "
+        f"without a second copy, so it waits before it takes over. Repair {primary} or its link. "
+        f"If it is lost, `exctl cluster fence {primary}` makes this node take over at once"
+    )
+
+
 def _way_out(state: NodeState) -> str:
     """What this layout can do if the only complete copy is lost."""
     has_dr_node = any(node.kind == DR for node in state.plan.nodes)

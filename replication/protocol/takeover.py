@@ -28,7 +28,11 @@ from replication.protocol.follower import Follower
 from replication.protocol.history_rank import takeover_delay_ns
 from replication.protocol.log_recovery import LogRecovery
 from replication.protocol.messages import TransferOffer, TransferRefused
-from replication.protocol.no_primary_alarm import NO_PRIMARY_AFTER_NS, why_nobody_leads
+from replication.protocol.no_primary_alarm import (
+    NO_PRIMARY_AFTER_NS,
+    why_nobody_leads,
+    why_takeover_waits,
+)
 from replication.protocol.node_state import NodeState
 
 UNHEARD_DOUBLINGS_MAX: Final = 6
@@ -146,6 +150,9 @@ class Takeover:
         state = self._state
         silent_ns = state.now_ns - max(self._follower.heard_ns, self._started_ns)
         text = why_nobody_leads(state, self.recovery) if silent_ns > NO_PRIMARY_AFTER_NS else ""
+        is_held_back = self._is_futile and self._futile_takeovers.delay_ns(state.now_ns) > 0
+        if text and is_held_back and state.register_healthy and self._has_complete_log:
+            text = why_takeover_waits(state)
         state.alarm("NO_PRIMARY", text)
 
     def _take_over_if_due(self) -> None:

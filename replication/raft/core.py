@@ -105,7 +105,7 @@ class RaftCore:
         self._journal = journal
         self._preferred = settings.preferred if settings.preferred in settings.voters else ""
         self._wish = LeadershipRequestPacer(self.now())
-        self._candidacy = CandidacyPacer(self.now())
+        self._candidacy = CandidacyPacer(self.now(), max(settings.election_s))
         others = tuple(name for name in settings.voters if name != settings.node)
         self._transport = RaftTransport(
             journal,
@@ -153,7 +153,7 @@ class RaftCore:
         """Elections, heartbeats, commitment, application; when `due_s` is over or after input."""
         self._check()
         transport = self._transport
-        self._candidacy.on_tick(self.now())
+        self._candidacy.on_tick(self.now(), is_leader=self.is_leader)
         if self._journal.is_on_probation:  # standing would only raise its term beyond the leader's
             self._stand_in(max(self._settings.election_s))
         elif not self.is_leader:
@@ -241,8 +241,12 @@ class RaftCore:
 
     def _postpone_if_patient(self) -> None:
         transport = self._transport
-        contact_s = max([transport.leader_heard_s, *transport.linked_since_s.values()])
-        must_wait = self._candidacy.must_wait(self.now(), contact_s, transport.prompted_s)
+        must_wait = self._candidacy.must_wait(
+            self.now(),
+            leader_heard_s=transport.leader_heard_s,
+            linked_s=max(transport.linked_since_s.values(), default=float("-inf")),
+            prompted_s=transport.prompted_s,
+        )
         if must_wait and self.due_s() < HEARTBEAT_S:
             self._stand_in(HEARTBEAT_S)
 

@@ -39,10 +39,10 @@ LINKED_S: Final = 2.0
 ELECTIONS_FREE: Final = 6
 """So many recent elections of one voter's making do not slow it down."""
 
-PATIENCE_S: Final = 2.0
-"""How long a patient voter bears the leader's silence.
+PATIENCE_S: Final = 1.0
+"""What a patient voter adds to its election timeout.
 
-A link that stays silent closes before then, and a voter without links does not stand.
+A link that stays silent closes within this time, and a voter without links does not stand.
 """
 
 PAUSE_S: Final = 0.25
@@ -119,29 +119,38 @@ class CandidacyPacer:
     votes too, so a lost leader is replaced as quickly as ever unless both others are patient.
     """
 
-    def __init__(self, now_s: float) -> None:
+    def __init__(self, now_s: float, election_s: float) -> None:
+        self._election_s = election_s
+        self._led_s = float("-inf")
         self._candidacies = Penalty(ELECTIONS_FREE)
         self._stood_s = float("-inf")
         self._ticked_s = now_s
         self._resumed_s = now_s
 
-    def on_tick(self, now_s: float) -> None:
+    def on_tick(self, now_s: float, *, is_leader: bool) -> None:
+        """Notice a pause of this process, and that this voter leads."""
         if now_s - self._ticked_s > PAUSE_S:
             self._resumed_s = now_s
         self._ticked_s = now_s
+        if is_leader:
+            self._led_s = now_s
 
-    def must_wait(self, now_s: float, contact_s: float, prompted_s: float) -> bool:
+    def must_wait(
+        self, now_s: float, *, leader_heard_s: float, linked_s: float, prompted_s: float
+    ) -> bool:
         """Whether not to stand yet, although the election timeout is over.
 
         Args:
-            contact_s: when the leader was last heard, or a link came up.
+            linked_s: when the newest link came up.
             prompted_s: when another voter last asked for a vote, or asked this one to stand.
         """
         is_patient = self._candidacies.delay_ns(int(now_s * _NS_PER_S)) > 0
-        is_prompted = now_s - prompted_s < PATIENCE_S
-        return (
-            is_patient and not is_prompted and now_s - max(contact_s, self._resumed_s) < PATIENCE_S
-        )
+        if not is_patient or now_s - prompted_s < PATIENCE_S:
+            return False
+        wait_s = self._election_s + PATIENCE_S
+        if self._led_s > leader_heard_s:  # It has lost its majority, so the others go first.
+            wait_s += PATIENCE_S
+        return now_s - max(leader_heard_s, linked_s, self._resumed_s) < wait_s
 
     def on_stood(self, now_s: float, leader_heard_s: float, prompted_s: float) -> None:
         """Record a candidacy. Only the first after each loss of the leader counts."""

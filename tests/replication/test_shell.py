@@ -352,7 +352,7 @@ def test_a_tick_passes_on_what_has_gathered_once_and_then_rests(shell):
     assert shell.tick(2) == [0.025, 0.1]
     shell.replica.on_applied.assert_called_once_with(START, 4, b"digest")
     shell.replica.on_vitals.assert_called_once_with(START, "newest")
-    shell.replica.on_tick.assert_called_with(START, write_waits=False)
+    shell.replica.on_tick.assert_called_with(START, write_waits=False, busy_ns=mock.ANY)
     shell.hooks.alarm.assert_called_once_with("REGISTER_VOTER", "a problem")
     assert (shell.links.send.call_count, shell.writer.on_tick.call_count) == (2, 2)
     assert shell.log.pause == "one copy"

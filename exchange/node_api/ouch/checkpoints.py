@@ -53,22 +53,22 @@ class _StoredSession(NamedTuple):
     newest: Checkpoint
 
 
-def _countable_sessions(core: Core) -> Iterator[_StoredSession]:
-    """The sessions that can be resumed, and that have a checkpoint which this node retains."""
+def _countable_sessions(core: Core, first_seq: int) -> Iterator[_StoredSession]:
+    """The sessions that can be resumed, and that have a checkpoint from an event on."""
     for key, stored in core.directory.records.items(OUCH_SESSIONS):
         member, _, prefix = key.partition("/")
         record = read_session(core, key)
         if member.isdecimal() and record.is_resumable(core):
             newest = record.all_checkpoints[-1]
-            if newest.seq >= core.first_seq:
+            if newest.seq >= first_seq:
                 yield _StoredSession(OuchPort(int(member), prefix), record, stored.version, newest)
 
 
 def first_needed_seq(core: Core, cut_seq: int) -> int:
     """The first event to keep in place of `cut_seq`, so that each session keeps a checkpoint."""
-    forks = core.feeds.history.forks
-    seqs = (session.newest.seq for session in _countable_sessions(core))
-    held = (seq for seq in seqs if distance(forks, seq, cut_seq) <= HELD_EVENTS_MAX)
+    history = core.feeds.history
+    seqs = (one.newest.seq for one in _countable_sessions(core, history.expected_first_seq))
+    held = (seq for seq in seqs if distance(history.forks, seq, cut_seq) <= HELD_EVENTS_MAX)
     return min([cut_seq, *held])
 
 
@@ -142,7 +142,8 @@ class CheckpointKeeper:
         core.refuse_commands()
         if core.directory.records.count(OUCH_SESSIONS):
             self.due_seq = await core.feeds.history.first_seq_from(core.snapshot_index + 1)
-        due = [one for one in _countable_sessions(core) if one.newest.seq < self.due_seq]
+        sessions = _countable_sessions(core, core.first_seq)
+        due = [one for one in sessions if one.newest.seq < self.due_seq]
         offline = [one for one in due if not self._is_connected(one.port)]
         if counters := [_MessageCounter(core, one, native=self._is_native) for one in offline]:
             (end_seq,) = await core.feeds.read_scheduler.read(self._count(counters))

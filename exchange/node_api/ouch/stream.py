@@ -167,7 +167,8 @@ class SequencedStream:
             await self._continue_after_unknown_gap()
         retained = self._retained(session) or session.all_checkpoints  # else the read fails
         *earlier, last = session.checkpoints
-        session.checkpoints = [*(one for one in earlier if one in retained), last]
+        kept_seq = self._core.feeds.history.expected_first_seq
+        session.checkpoints = [*((n, seq) for n, seq in earlier if seq >= kept_seq), last]
         self.number, self._seq = retained[-1]
         if not asked:
             return

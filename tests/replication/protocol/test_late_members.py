@@ -162,7 +162,7 @@ def test_a_crash_loop_of_the_only_standby_stops_changing_a_paused_register():
     assert lab.register.version == version
     assert "keeps restarting" in alarms(lab)["SLOW_MEMBER_b"]
     assert "degrade" in lab["a"].replica.pause
-    lab.run(10_000)
+    lab.run(3_000)
     assert commits(lab)
 
 

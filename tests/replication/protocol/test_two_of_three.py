@@ -91,6 +91,23 @@ def test_a_flapping_link_between_the_last_two_copies_stops_causing_takeovers():
     assert epochs[0] < epochs[-5] == epochs[-1]
 
 
+def test_a_survivor_that_waits_after_many_futile_takeovers_says_so_and_obeys_a_fence():
+    lab = Lab("a", "b", mode="pause").settle()
+    for _ in range(12):
+        lab.cut("a", "b")
+        lab.run(6_000)
+        lab.link_all()
+        lab.run(300)
+    dead = lab.primary().name
+    survivor = "ab".replace(dead, "")
+    lab.kill(dead)
+    lab.run(3_100)
+    assert f"exctl cluster fence {dead}" in alarms(lab, survivor)["NO_PRIMARY"]
+    lab.ask(survivor, "fence", dead)
+    lab.run(20)
+    assert lab.primary().name == survivor
+
+
 @pytest.mark.parametrize("mode", ["pause", "spare", "continue"])
 @pytest.mark.parametrize("nodes", ["ab", "abc"])
 def test_the_register_tells_a_planned_switch_from_a_failover(nodes, mode):

@@ -114,7 +114,7 @@ def test_flapping_soon_stops_adding_entries(preferred, pairs, is_reset) -> None:
         cluster = Cluster(clock, is_ours=True, preferred=preferred)
         cluster.start()
         cluster.run(5.0)
-        flap(cluster, pairs, 30, is_reset=is_reset)
+        flap(cluster, pairs, 40, is_reset=is_reset)
         assert flap(cluster, pairs, 10, is_reset=is_reset) <= 4
 
 

@@ -205,3 +205,17 @@ async def test_pruned_executions_are_refused_with_their_range_and_where_to_query
     assert (refusal.value.reason, refusal.value.oldest_seq) == ("SEQ_NOT_AVAILABLE", oldest)
     assert f"from seq 2 to {oldest - 1}" in refusal.value.message
     assert "ListFills" in refusal.value.message
+
+
+async def test_retention_holds_a_checkpoint_that_is_still_being_copied(pruning):
+    v = await pruning(NEVER_S)
+    await rest_and_leave(v)
+    core, history = v.node.core, v.node.core.feeds.history
+    needed_seq = checkpoints.first_needed_seq(core, core.last_seq + 1)
+    await fill(v, 1, 2)
+    cut_seq = await snapshot(v)
+    while await history.forget_some(cut_seq):
+        pass
+    assert checkpoints.first_needed_seq(core, cut_seq) == cut_seq > needed_seq
+    history.expect = lambda _: 1
+    assert checkpoints.first_needed_seq(core, cut_seq) == needed_seq

@@ -9,6 +9,7 @@ import pytest
 from cli.local.demo.starter_market import set_up
 from exchange.client import AsyncClient
 from exchange.model.venue.editions import NEWEST_EDITION
+from exchange.services.runtime.cluster import connections
 from exchange.services.runtime.definition import load_service
 from exchange.services.runtime.hosting.host import ServiceHost
 from exchange.services.runtime.settings import make_plan
@@ -65,6 +66,34 @@ async def test_the_standby_has_what_the_primary_lacks(tmp_path):
     async with three_missed_fills(tmp_path) as (cluster, _, fix, starts):
         assert await forget(await cluster.primary(), starts[2]) > starts[1]
         await fix.logon()
+        for qty in 1, 2, 3:
+            await fix.expect(f"150=F|32={qty}")
+        await fix.expect_nothing_more()
+
+
+async def test_it_waits_for_a_standby_that_is_copying_what_the_primary_lacks(tmp_path, monkeypatch):
+    """The copy outlasts the timeout of the gateway's client."""
+    attempts = []
+
+    def connect(*arguments, **options):
+        if options.get("followers"):
+            attempts.append(options)
+            options["timeout"] = 0.2 if len(attempts) == 1 else TIMEOUT_S
+        return AsyncClient(*arguments, **options)
+
+    async with three_missed_fills(tmp_path) as (cluster, _, fix, starts):
+        primary = await cluster.primary()
+        await forget(primary, starts[2])
+        history = cluster.other(primary).core.feeds.history
+        await eventually(lambda: history.last_seq >= starts[2])
+        await history.settle()
+        batches = history.read_from(1, 1 << 30)
+        first_seq = await forget(cluster.other(primary), starts[2])
+        history.expect = lambda _: 1
+        monkeypatch.setattr(connections, "AsyncClient", connect)
+        await fix.logon()
+        await eventually(lambda: len(attempts) > 1)
+        await history.add_older([one.raw for one in batches if one.head.first_seq < first_seq], {})
         for qty in 1, 2, 3:
             await fix.expect(f"150=F|32={qty}")
         await fix.expect_nothing_more()

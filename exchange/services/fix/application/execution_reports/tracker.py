@@ -285,21 +285,33 @@ class ExecutionTracker:
             self._announce_gap(shard, restored_to=error.newest_seq)
             return
         oldest_seq = error.oldest_seq
+        is_being_copied = False
         for endpoint in shard.follower_endpoints:
-            oldest_seq = await self._read_follower(shard, endpoint, oldest_seq)
+            try:
+                oldest_seq = await self._read_follower(shard, endpoint, oldest_seq)
+            except UnavailableError:
+                is_being_copied = True
             if journal.position(shard.number) != position:
                 return
+        if is_being_copied:
+            await asyncio.sleep(RETRY_S)
+            return
         await self.peer.stop_if_over()
         self._announce_gap(shard, oldest_seq=oldest_seq)
 
     async def _read_follower(self, shard: Shard, endpoint: str, oldest_seq: int) -> int:
-        """Report what a follower has before an event. Returns the older of that and its first."""
+        """Report what a follower has before an event. Returns the older of that and its first.
+
+        Raises UnavailableError while the follower is still copying those events from a peer.
+        """
         peer = self.peer
         start_seq = peer.journal.position(shard.number) + 1
         client = shard.connect(peer.login.principal, endpoints=[endpoint], followers=True)
         try:
             await self._read_pages(shard, client, oldest_seq - 1, is_follower=True)
         except ClientError as error:
+            if error.reason == "EVENTS_BEING_COPIED":
+                raise
             peer.ctx.log.warning("node %s lacks reports from %d: %s", endpoint, start_seq, error)
             if isinstance(error, SeqNotAvailableError) and error.oldest_seq > start_seq:
                 return min(oldest_seq, error.oldest_seq)
