@@ -216,12 +216,13 @@ class LateMembers:
         heard_ns = state.last_heard.get(name)
         if heard_ns is None or state.now_ns - heard_ns > RECOVERED_NS:
             return ""  # It is down, which its status shows.
+        unfence = f"`exctl cluster unfence {name} --reason repaired`"
         check = "check its disk, its CPU and the network"
         if is_member:
             if self.is_in_crash_loop(name):
                 return (
                     f"{name} keeps restarting: read its log. It counts as a copy again once it has "
-                    f"stayed up for a while, or at once after `exctl cluster unfence {name}`"
+                    f"stayed up for a while, or at once after {unfence}"
                 )
             if record.is_to_blame or record.lost.is_lasting:
                 return f"{name} acknowledges late, and orders wait for it: {check}"
@@ -232,5 +233,5 @@ class LateMembers:
         fault = "acknowledges late" if record.lost.is_late else "keeps failing"
         return (
             f"{name} {fault}: {check}. It counts as a copy again once it has been well for up to "
-            f"{round(wait_ns / NS_PER_S)} s, or at once after `exctl cluster unfence {name}`"
+            f"{round(wait_ns / NS_PER_S)} s, or at once after {unfence}"
         )

@@ -61,7 +61,7 @@ def why_takeover_waits(state: NodeState) -> str:
     return (
         f"no leader: the link to {primary} keeps failing, and this node could acknowledge nothing "
         f"without a second copy, so it waits before it takes over. Repair {primary} or its link. "
-        f"If it is lost, `exctl cluster fence {primary}` makes this node take over at once"
+        f"If it is lost, `exctl cluster fence {primary} --reason lost` makes this node lead at once"
     )
 
 

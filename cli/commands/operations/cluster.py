@@ -135,6 +135,8 @@ def fence(app: App, node: str, reason: str, yes: bool) -> None:
 def unfence(app: App, node: str, reason: str) -> None:
     """Unfence NODE. It catches up, verifies its digest and rejoins the in-sync set.
 
+    It also ends the wait of a standby that is kept out with the alarm SLOW_MEMBER.
+
     \b
     Example:
       exctl cluster unfence n2 --reason "disk replaced"

@@ -107,10 +107,11 @@ class OperatorActions:
         return await self._asked(self._replicator.ask("fence", node, reason))
 
     async def unfence(self, node: str, reason: str) -> RegisterView:
-        """Let it in again."""
+        """Let a fenced node in again, or end the wait of one that was late or kept failing."""
         self._must_lead()
         self._must_be_data(node)
-        if node not in self.register().fenced:
+        is_kept_out = f"SLOW_MEMBER_{node}" in self._replicator.status().alarms
+        if node not in self.register().fenced and not is_kept_out:
             raise ClientFault("NOT_FENCED", f"{node} is not fenced", field="node")
         return await self._asked(self._replicator.ask("unfence", node, reason))
 

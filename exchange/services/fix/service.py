@@ -58,7 +58,7 @@ async def run(ctx: Context[Config]) -> None:
         if went_back:
             store.mark_outdated()
             await ctx.notice(
-                "the store is from a backup, or went back; sessions must reset their numbers"
+                "the store is empty, from a backup, or went back; sessions must reset their numbers"
             )
             await database.write(lambda db: database.save_mark(db, BEHIND, 0))
             marker.unlink(missing_ok=True)

@@ -57,6 +57,7 @@ async def forget(node, before_seq):
     history = node.core.feeds.history
     await eventually(lambda: history.last_seq >= before_seq)
     await history.settle()
+    node._events.floor.raise_to(before_seq)  # noqa: SLF001 - else it would wait for a copy
     while await history.forget_some(before_seq):
         pass
     return history.first_seq
@@ -78,7 +79,7 @@ async def test_it_waits_for_a_standby_that_is_copying_what_the_primary_lacks(tmp
     def connect(*arguments, **options):
         if options.get("followers"):
             attempts.append(options)
-            options["timeout"] = 0.2 if len(attempts) == 1 else TIMEOUT_S
+            options["timeout"] = 2
         return AsyncClient(*arguments, **options)
 
     async with three_missed_fills(tmp_path) as (cluster, _, fix, starts):
@@ -92,7 +93,7 @@ async def test_it_waits_for_a_standby_that_is_copying_what_the_primary_lacks(tmp
         history.expect = lambda _: 1
         monkeypatch.setattr(connections, "AsyncClient", connect)
         await fix.logon()
-        await eventually(lambda: len(attempts) > 1)
+        await eventually(lambda: len(attempts) > 2)  # Two tasks read at a logon.
         await history.add_older([one.raw for one in batches if one.head.first_seq < first_seq], {})
         for qty in 1, 2, 3:
             await fix.expect(f"150=F|32={qty}")
@@ -113,4 +114,4 @@ async def test_the_news_names_only_what_no_node_has(tmp_path):
         assert first <= starts[0] < last == oldest_seq - 1
         assert "OrderMassStatusRequest" in text
         assert "order history" in text
-        await eventually(lambda: "has missed reports" in str(gateway.status().notices))
+        await eventually(lambda: "may have missed reports" in str(gateway.status().notices))

@@ -16,8 +16,8 @@ RECONCILE = (
     "orders with OrderStatusRequest or in the order history"
 )
 _PRUNED_NOTICE = (
-    "a FIX session has missed reports that no running node keeps. Its client got a News with "
-    "their range; see `exctl fix log`, and the nodes' [retention]"
+    "a FIX session may have missed reports that no running node keeps. Its client got a News "
+    "with their range; see `exctl fix log`, and the nodes' [retention]"
 )
 _LOST = "the gateway has lost its record of this session"
 _NOT_RECOVERED = "unanswered requests must be checked, and parent orders may no longer be reported"
