@@ -184,14 +184,9 @@ class LmdbEventStore:
         `last_seq + 1` when there is none. Raises CorruptionError.
         """
         seqs = range(self._first_seq, self._last_seq + 1) if self._last_seq else range(1, 1)
-        try:
-            return seqs.start + bisect_left(
-                seqs, log_index, key=lambda seq: self.read_from(seq, 1)[0].log_index
-            )
-        except EntryNotFoundError as error:
-            if self._env.readonly or error.wanted < self._first_seq:
-                raise  # pruned meanwhile
-            raise self._missing(error.wanted) from error
+        return seqs.start + bisect_left(
+            seqs, log_index, key=lambda seq: self.read_from(seq, 1)[0].log_index
+        )
 
     def scan_index(
         self, prefix: bytes, *, start: bytes | None = None, limit: int, reverse: bool = False
@@ -287,7 +282,9 @@ class LmdbEventStore:
         if not more or key_u64(cursor.key()) != seq:
             more = cursor.prev() if more else cursor.last()
         if not more:
-            raise self._not_found(seq)  # pruned by the process that owns the store
+            # The process that owns the store, or another thread, may have dropped it meanwhile.
+            is_pruned = self._env.readonly or not 0 < self._first_seq <= seq
+            raise self._not_found(seq) if is_pruned else self._missing(seq)
         while more:
             batch = self._decode(*cursor.item())[0]
             if seq < self._first_seq:

@@ -268,9 +268,7 @@ class MarketHost:
         core.resumed_ns = self._suspension.resumed_ns
         core.last_deposition = self._last_deposition
         core.start()
-        if self._filler:
-            self._filler.attach(history)
-        self._start_pruner(history)
+        self._start_retention(history)
         if until_leading:
             await core.leadership.until_open()
         # Only now: a node whose disk is nearly full must still start, to be looked at.
@@ -423,8 +421,11 @@ class MarketHost:
             return False
         return True
 
-    def _start_pruner(self, history: EventIndex[EventBatchRecord]) -> None:
+    def _start_retention(self, history: EventIndex[EventBatchRecord]) -> None:
+        """Copy the events that the history lacks, and prune those beyond its limits."""
         filler = self._filler
+        if filler:
+            filler.attach(history)
         self._pruner = Pruner(
             self.config.retention,
             self._data,
