@@ -17,12 +17,22 @@ class EventFloor:
     """The first event that retention or an operator has not given up, stored in the metadata.
 
     Attributes:
-        seq: 1 if nothing was pruned, or only by release 0.5.0 and earlier.
+        seq: 1 if nothing was pruned.
     """
 
     def __init__(self, meta: LmdbMeta) -> None:
         self._meta = meta
         self.seq = int(meta.get(EVENT_FLOOR_KEY) or 1)
+
+    def adopt(self, first_seq: int) -> None:
+        """Record the floor of a directory that has none, at its first event; 0 = it has no event.
+
+        Release 0.5.0 and earlier recorded no floor, and may have pruned to make room. Call it
+        before a snapshot can be installed, whose gap would otherwise pass for such pruning.
+        """
+        if self._meta.get(EVENT_FLOOR_KEY) is None:
+            self.seq = max(first_seq, 1)
+            self._meta.put_many({EVENT_FLOOR_KEY: b"%d" % self.seq})
 
     def raise_to(self, seq: int) -> None:
         """Give up the events below `seq`. Call it before deleting them. Durable on return."""

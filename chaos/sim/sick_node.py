@@ -33,6 +33,9 @@ STANDBY_STALL_NS = 3 * SECOND
 PRIMARY_STALL_NS = 10 * SECOND
 """What a sickness may cost at its onset. A primary must also be replaced."""
 
+RESUME_NS = 4 * SECOND
+"""From the loss of a node until the other two have answered ten orders."""
+
 RETURN_NS = 60 * SECOND
 
 
@@ -201,7 +204,7 @@ class SickNodeRun(GrayRun):
 
     def _expect_trading(self, otherwise: str) -> None:
         wanted = self._trader.answers + 10
-        self._expect(lambda: self._trader.answers >= wanted, REPLACED_NS + SECOND, otherwise)
+        self._expect(lambda: self._trader.answers >= wanted, RESUME_NS, otherwise)
 
     def _watch_sickness(self, node: SimNode, allowed_ns: int) -> None:
         world = self.world

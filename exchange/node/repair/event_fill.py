@@ -60,6 +60,7 @@ class EventFiller:
     ) -> None:
         self._data, self._replicator = data, replicator
         self.floor = EventFloor(data.meta)
+        self.floor.adopt(data.events.first_seq)
         self._reserve_bytes = reserve_bytes
         self._peers, self._alarm = peers, alarm
         self._copier = EventCopier(peers(), time.monotonic())
