@@ -184,9 +184,19 @@ class LmdbEventStore:
         `last_seq + 1` when there is none. Raises CorruptionError.
         """
         seqs = range(self._first_seq, self._last_seq + 1) if self._last_seq else range(1, 1)
-        return seqs.start + bisect_left(
-            seqs, log_index, key=lambda seq: self.read_from(seq, 1)[0].log_index
-        )
+        return seqs.start + bisect_left(seqs, log_index, key=self.entry_of)
+
+    def entry_of(self, seq: int) -> int:
+        """Return the log index of the entry that produced a stored event.
+
+        Raises CorruptionError, also if this process owns the store and the batch is missing.
+        """
+        try:
+            return self.read_from(seq, 1)[0].log_index
+        except EntryNotFoundError as error:
+            if self._env.readonly or error.wanted < self._first_seq:
+                raise  # pruned meanwhile
+            raise self._missing(error.wanted) from error
 
     def scan_index(
         self, prefix: bytes, *, start: bytes | None = None, limit: int, reverse: bool = False
@@ -282,9 +292,7 @@ class LmdbEventStore:
         if not more or key_u64(cursor.key()) != seq:
             more = cursor.prev() if more else cursor.last()
         if not more:
-            # The process that owns the store, or another thread, may have dropped it meanwhile.
-            is_pruned = self._env.readonly or not 0 < self._first_seq <= seq
-            raise self._not_found(seq) if is_pruned else self._missing(seq)
+            raise self._not_found(seq)  # pruned by the process that owns the store
         while more:
             batch = self._decode(*cursor.item())[0]
             if seq < self._first_seq:

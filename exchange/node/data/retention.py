@@ -72,8 +72,7 @@ def first_kept(data: DataDirectory, limits: RetentionConfig) -> int:
 def events_without_entries(data: DataDirectory) -> range:
     """The entries before the log whose events are stored, as after a copy from a peer."""
     events, first = data.events, data.journal.first_index
-    oldest = events.read_from(events.first_seq, 1)
-    return range(oldest[0].log_index if oldest else first, first)
+    return range(events.entry_of(events.first_seq) if events.last_seq else first, first)
 
 
 def first_kept_before_log(data: DataDirectory, limits: RetentionConfig, older: range) -> int:
