@@ -21,7 +21,8 @@ from replication.repair.event_copier import EventCopier
 from replication.repair.event_exports import EventExports
 from storage.event_layout import EventBatchRecord
 
-PAGE_BYTES, PART_BYTES = 1_000, 700
+PAGE_BYTES = 1_000
+PART_BYTES = 700
 """So small that a copy takes seconds, and faults strike during it."""
 
 

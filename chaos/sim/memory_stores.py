@@ -194,11 +194,13 @@ class MemoryEventStore:
     def read_before(self, seq: int, max_bytes: int) -> list[EventBatchRecord]:
         """Return batches up to the one that contains `seq - 1`. Raises EntryNotFoundError."""
         with self._lock:
-            first, last = self.first_seq, self.last_seq
+            first = self.first_seq
+            last = self.last_seq
             if not 0 < first < seq <= last + 1:
                 raise EntryNotFoundError("event seq", seq - 1, first=first, last=last)
             end = bisect_right(self._batches, seq - 1, key=lambda batch: batch.first_seq)
-            start, size = end - 1, len(self._batches[end - 1].payload)
+            start = end - 1
+            size = len(self._batches[end - 1].payload)
             while start and size < max_bytes:
                 start -= 1
                 size += len(self._batches[start].payload)

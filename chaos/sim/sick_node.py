@@ -180,7 +180,8 @@ class SickNodeRun(GrayRun):
         def crash() -> None:
             node.end(power=False, why="crashed")
 
-        down_ms, up_ms = self.world.between(50, 1_500), self.world.between(500, 2_500)
+        down_ms = self.world.between(50, 1_500)
+        up_ms = self.world.between(500, 2_500)
         self._in_bouts(down_ms, up_ms, crash, node.start)
 
     def flapping_network(self, node: SimNode) -> None:
@@ -196,7 +197,8 @@ class SickNodeRun(GrayRun):
             for way in ways:
                 self.network.unblock(*way)
 
-        down_ms, up_ms = self.world.between(300, 2_000), self.world.between(500, 2_500)
+        down_ms = self.world.between(300, 2_000)
+        up_ms = self.world.between(500, 2_500)
         self._in_bouts(down_ms, up_ms, cut, restore)
 
     def _standbys(self) -> list[SimNode]:

@@ -47,8 +47,10 @@ class EventExports:
         page_bytes: int = 0,
         part_bytes: int = 0,
     ) -> None:
-        self._page_bytes, self._part_bytes = page_bytes or PAGE_BYTES, part_bytes or PART_BYTES
-        self._store, self._listings = store, listings
+        self._page_bytes = page_bytes or PAGE_BYTES
+        self._part_bytes = part_bytes or PART_BYTES
+        self._store = store
+        self._listings = listings
         self._pages: dict[str, tuple[int, bytes]] = {}
 
     def part(self, peer: str, wanted: EventsWanted) -> EventsPart:

@@ -65,7 +65,8 @@ class PerpetualHistory:
         self, account_id: int, instrument_id: int, kind: int, span: PeriodQuery
     ) -> tuple[list[tuple[int, Income]], int]:
         """An account's income, each row with its seq; a filter of 0 lets all through."""
-        after, first_seq = 0, self._history.first_seq
+        after = 0
+        first_seq = self._history.first_seq
 
         def matching() -> Iterator[tuple[int, Income] | None]:
             nonlocal after

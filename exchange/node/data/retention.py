@@ -71,7 +71,8 @@ def first_kept(data: DataDirectory, limits: RetentionConfig) -> int:
 
 def events_without_entries(data: DataDirectory) -> range:
     """The entries before the log whose events are stored, as after a copy from a peer."""
-    events, first = data.events, data.journal.first_index
+    events = data.events
+    first = data.journal.first_index
     return range(events.entry_of(events.first_seq) if events.last_seq else first, first)
 
 
@@ -80,7 +81,8 @@ def first_kept_before_log(data: DataDirectory, limits: RetentionConfig, older: r
 
     They are the oldest that the node has, so the limits take them before any entry.
     """
-    events, wanted = data.events, older.start
+    events = data.events
+    wanted = older.start
 
     def time_of(index: int) -> int:
         seq = min(events.first_seq_from(index), events.last_seq)
@@ -90,7 +92,8 @@ def first_kept_before_log(data: DataDirectory, limits: RetentionConfig, older: r
     if limits.days:
         oldest_ns = (time_of(end - 1) // DAY_NS - limits.days) * DAY_NS
         wanted += bisect_left(older, oldest_ns, key=time_of)
-    size, most = data.log_bytes(), _bytes_allowed(data, limits)
+    size = data.log_bytes()
+    most = _bytes_allowed(data, limits)
     if 0 < most < size:
         excess = size - most + most // SPARE
         wanted = max(wanted, older.start + -(-(end - older.start) * excess // data.event_bytes()))

@@ -52,7 +52,8 @@ class HistoryClaims:
     """
 
     def __init__(self, market: Market, log: ReplicatedLog) -> None:
-        self._market, self._log = market, log
+        self._market = market
+        self._log = log
         self._claims: dict[str, str] = {}
         self._checks: dict[str, asyncio.Task[None]] = {}
 
@@ -99,7 +100,8 @@ class HistoryClaims:
             await asyncio.wait(checks)
 
     async def _check(self, client: str, seq: int) -> None:
-        market, logged_index = self._market, 0
+        market = self._market
+        logged_index = 0
         while self._log.view.role == PRIMARY and seq > market.last_seq:
             if market.leadership.is_open and market.leadership.may_read:
                 if 0 < logged_index <= market.applied_index:

@@ -184,7 +184,8 @@ class Pruner:
         No limit takes the events after a node's oldest snapshot. While this node has only those
         since it joined, the peers' snapshots count too, so that it keeps what they keep.
         """
-        data, limits = self._data, self._limits
+        data = self._data
+        limits = self._limits
         older = await self._do(events_without_entries, data)
         if not older:
             return await self._do(first_kept, data, limits)
@@ -196,10 +197,12 @@ class Pruner:
 
     async def _report_failure(self, error: ArchiveError | CorruptionError) -> None:
         """Damage that the node is about to repair is left to the alarm `damage`."""
-        data, is_page = self._data, isinstance(error, ArchivePageDamage)
+        data = self._data
+        is_page = isinstance(error, ArchivePageDamage)
         why = ("" if is_page else await self._do(self._damage_in_the_way)) or error
         log.warning("the log keeps its old entries: %s", why)
-        damaged, damaged_before = data.journal.damaged.copy(), self._damaged_before
+        damaged = data.journal.damaged.copy()
+        damaged_before = self._damaged_before
         self._damaged_before = damaged
         # Peers can replace an entry while the node runs. All else takes a salvage.
         if isinstance(error, CorruptionError) and not (error.database == DATABASE and damaged):

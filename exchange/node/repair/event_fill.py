@@ -58,11 +58,13 @@ class EventFiller:
         peers: Callable[[], list[str]],
         alarm: Callable[[str], None],
     ) -> None:
-        self._data, self._replicator = data, replicator
+        self._data = data
+        self._replicator = replicator
         self.floor = EventFloor(data.meta)
         self.floor.adopt(data.events.first_seq)
         self._reserve_bytes = reserve_bytes
-        self._peers, self._alarm = peers, alarm
+        self._peers = peers
+        self._alarm = alarm
         self._copier = EventCopier(peers(), time.monotonic())
         self._repair: PeerRepair | None = None
         self._history: EventIndex[Any] | None = None
@@ -104,11 +106,13 @@ class EventFiller:
                 began_s = time.monotonic()
                 pause_s: float | None
                 if self._history and await self._copy_page(repair, self._history):
-                    pause_s, retry_s = PAUSES * (time.monotonic() - began_s), RETRY_MIN_S
+                    pause_s = PAUSES * (time.monotonic() - began_s)
+                    retry_s = RETRY_MIN_S
                 elif not (self._history and self._has_gap(self._history)):
                     pause_s = None
                 elif self._copier.problems or self._copier.unknown_peers():
-                    pause_s, retry_s = retry_s, min(1.5 * retry_s, RETRY_MAX_S)
+                    pause_s = retry_s
+                    retry_s = min(1.5 * retry_s, RETRY_MAX_S)
                 else:
                     pause_s = SETTLED_S
                 with suppress(TimeoutError):
@@ -125,7 +129,8 @@ class EventFiller:
 
     async def _copy_page(self, repair: PeerRepair, history: EventIndex[Any]) -> bool:
         """Copy the next page, if one is wanted and to be had, and report what is left."""
-        copier, first_seq = self._copier, history.first_seq
+        copier = self._copier
+        first_seq = history.first_seq
         page = None
         if self._has_gap(history):
             page = await repair.with_peers(partial(self._fetch, copier, first_seq))
@@ -153,7 +158,9 @@ class EventFiller:
         return ""
 
     def _report(self, history: EventIndex[Any], problem: str) -> None:
-        copier, first_seq, has_gap = self._copier, history.first_seq, self._has_gap(history)
+        copier = self._copier
+        first_seq = history.first_seq
+        has_gap = self._has_gap(history)
         longer = copier.longer_peers(first_seq) if has_gap else []
         self._replicator.set_longer_histories([*longer, *copier.unknown_peers()] if has_gap else [])
         if not longer:
@@ -179,7 +186,8 @@ class EventFiller:
 
         A peer whose Hello was never accepted may hold another history, and counts as down.
         """
-        status, names = self._replicator.status(), self._peers()
+        status = self._replicator.status()
+        names = self._peers()
         peers = [peer for peer in status.peers if peer.name in names and peer.name in asks]
         peers.sort(key=lambda peer: (peer.name == status.role.primary, peer.kind != "data"))
         return {

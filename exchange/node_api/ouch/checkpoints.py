@@ -81,7 +81,8 @@ class _MessageCounter:
         self.reports = OuchReportEncoder(session.port, core.directory, native=native)
         # `ended` is not stored: the next session needs the orders whose end was not delivered.
         self.reports.adopted = AdoptedOrders(record.adopted, record.adopted_since or _NEVER, [])
-        self.reports.is_strict, self.reports.days_since = record.strict, record.days_since
+        self.reports.is_strict = record.strict
+        self.reports.days_since = record.days_since
         self._number = max(session.newest.number, record.first_report_number)
         self._is_quiet = record.undelivered_seq >= session.newest.seq
 
@@ -115,12 +116,15 @@ class CheckpointKeeper:
     def __init__(
         self, core: Core, is_connected: Callable[[OuchPort], bool], *, native: bool
     ) -> None:
-        self._core, self._is_connected, self._is_native = core, is_connected, native
+        self._core = core
+        self._is_connected = is_connected
+        self._is_native = native
         self.due_seq = 0
 
     async def run(self) -> None:
         """Until cancelled."""
-        core, done = self._core, (0, 0)
+        core = self._core
+        done = (0, 0)
         while True:
             await asyncio.sleep(LOOK_PERIOD_S)
             due = core.snapshot_index, core.epoch
@@ -159,7 +163,8 @@ class CheckpointKeeper:
 
     def _count(self, counters: list[_MessageCounter]) -> Iterator[int | None]:
         """Read the events once for all; yields None to allow a pause, and last where it ended."""
-        history, last_seq = self._core.feeds.history, self._core.last_seq
+        history = self._core.feeds.history
+        last_seq = self._core.last_seq
         by_member = defaultdict[int, list[_MessageCounter]](list)
         seq = last_seq + 1
         for counter in counters:
@@ -176,6 +181,7 @@ class CheckpointKeeper:
                     concerned = [one for member in members for one in by_member.get(member, ())]
                 for counter in concerned:
                     counter.count(batch)
-                seq, events = batch.head.last_seq + 1, events + batch.head.event_count
+                seq = batch.head.last_seq + 1
+                events = events + batch.head.event_count
                 yield None
         yield seq

@@ -101,11 +101,14 @@ class SequencedStream:
     ) -> None:
         self._core, self._reports = core, reports
         self._key = key_of(reports.port)
-        self.is_live, self.wanted, self.gap_notice = False, login.sequence, ""
+        self.is_live = False
+        self.wanted = login.sequence
+        self.gap_notice = ""
         self._saved_index, self._saved_at = core.applied_index, time.monotonic()
         self._is_counting_back = False
         found = read_session(core, self._key)
-        resumes, goes_on = bool(login.session) or login.sequence > 1, found.is_resumable(core)
+        resumes = bool(login.session) or login.sequence > 1
+        goes_on = found.is_resumable(core)
         if resumes and not (goes_on and login.session.upper() in {"", found.name}):
             raise ClientFault(
                 "NOT_FOUND", "no such session; log in with a blank session and sequence number 1"
@@ -117,7 +120,8 @@ class SequencedStream:
         if self.is_new:
             found = self._session_after(found, config)
         elif not found.adopted_since:
-            found.adopted_since, self.is_new = core.last_seq + 1, True
+            found.adopted_since = core.last_seq + 1
+            self.is_new = True
         reports.adopted = AdoptedOrders(found.adopted, found.adopted_since, found.ended)
         reports.is_strict, reports.days_since = found.strict, found.days_since
         self.session = found
@@ -154,7 +158,8 @@ class SequencedStream:
             strict=config.is_on("ouch.strict", core.directory.edition),
         )
         if config.is_on("ouch.day_events", core.directory.edition):
-            session.days_since, session.start_ns = now, time.time_ns()
+            session.days_since = now
+            session.start_ns = time.time_ns()
         return session
 
     async def seek(self) -> None:
@@ -162,7 +167,8 @@ class SequencedStream:
 
         Raises BeyondSession or HistoryGone.
         """
-        session, asked = self.session, self.wanted
+        session = self.session
+        asked = self.wanted
         if not self._retained(session):
             await self._continue_after_unknown_gap()
         retained = self._retained(session) or session.all_checkpoints  # else the read fails
@@ -188,34 +194,38 @@ class SequencedStream:
             self._note_gap(f"messages {asked} to {self.number - 1}", self._core.first_seq)
 
     def _count_back(self) -> Iterator[None]:
-        history, reports = self._core.feeds.history, self._reports
+        history = self._core.feeds.history
+        reports = self._reports
         target = max(self.wanted, self.session.first_report_number)
         while self.number > target and (starts := _earlier_batches(history, reports, self._seq)):
             for seq in starts:
                 if self.number <= target:
                     return
                 count = len(reports.packets(history.batch_at(seq)))
-                self.number, self._seq = self.number - count, seq
+                self.number = self.number - count
+                self._seq = seq
                 yield None
 
     async def _continue_after_unknown_gap(self) -> None:
         """Number the retained messages as if one were lost, so that none arrives twice."""
-        core, session = self._core, self.session
+        core = self._core
+        session = self.session
         number = max(self.number, session.first_report_number)
         if self.wanted > number + EVENT_MESSAGES_MAX * (core.last_seq + 1 - self._seq):
             raise BeyondSession(self.wanted)
         first_number = max(self.wanted, number) + 1
         (start,) = await core.feeds.read_scheduler.read(self._find(number + 1, first_number))
-        session.checkpoints, session.counted, session.counted_back = [start], None, None
-        session.first_number, self.is_new = first_number, True
+        session.checkpoints = [start]
+        session.counted = None
+        session.counted_back = None
+        session.first_number = first_number
+        self.is_new = True
 
     def _find(self, number: int, target: int) -> Iterator[Checkpoint | None]:
         """Yields last the batch of message `target`, if the oldest retained one has `number`."""
-        history, seq, login_seq = (
-            self._core.feeds.history,
-            self._core.first_seq,
-            self._core.last_seq,
-        )
+        history = self._core.feeds.history
+        seq = self._core.first_seq
+        login_seq = self._core.last_seq
         while number < target and (starts := next_batches(history, self._reports, seq, PAGE)):
             for start in starts:
                 if start > login_seq:  # the client cannot have received it
@@ -226,7 +236,8 @@ class SequencedStream:
                 if number + count > target:
                     yield Checkpoint(number, start)
                     return
-                number, seq = number + count, batch.head.last_seq + 1
+                number = number + count
+                seq = batch.head.last_seq + 1
                 yield None
         yield Checkpoint(target, seq)
 

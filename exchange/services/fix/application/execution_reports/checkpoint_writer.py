@@ -30,7 +30,9 @@ class CheckpointWriter:
     """
 
     def __init__(self, peer: FixPeer, naming: OrderIdScheme, recovery: SessionRecovery) -> None:
-        self._peer, self._naming, self._recovery = peer, naming, recovery
+        self._peer = peer
+        self._naming = naming
+        self._recovery = recovery
         self._checkpoints = recovery.checkpoints
         self._written: dict[Shard, tuple[Checkpoint, int]] = {}  # with the version that it replaced
         self._candidates: dict[Shard, int] = {}
@@ -116,7 +118,8 @@ class CheckpointWriter:
     async def _write(self, shard: Shard, step: int | None = None) -> bool:
         """Write the checkpoint if it has changed. Returns False if that failed."""
         async with self._locks[shard]:
-            checkpoint, version = self._make(shard, step), self._checkpoints.version(shard)
+            checkpoint = self._make(shard, step)
+            version = self._checkpoints.version(shard)
             if checkpoint == self._last(shard) or not checkpoint.seq:
                 return True
             is_written = await self._checkpoints.write(shard, checkpoint)

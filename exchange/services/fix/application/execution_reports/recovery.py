@@ -65,8 +65,12 @@ class SessionRecovery:
         reporter: ExecutionReportWriter,
         own: Callable[[int], None],
     ) -> None:
-        login, journal = peer.login, peer.journal
-        self._peer, self._naming, self._reporter, self._own = peer, naming, reporter, own
+        login = peer.login
+        journal = peer.journal
+        self._peer = peer
+        self._naming = naming
+        self._reporter = reporter
+        self._own = own
         self._member = login.principal.member or login.copied_member
         self.checkpoints = SessionCheckpoints(
             peer.ctx, journal.store.id, self._member, journal.comp_id
@@ -172,7 +176,8 @@ class SessionRecovery:
 
     def _recover(self, shard: Shard, open_orders: list[api.Order], end_seq: int) -> None:
         """This must not await, so that all its changes reach the same commit."""
-        peer, journal = self._peer, self._peer.journal
+        peer = self._peer
+        journal = self._peer.journal
         trace = self.checkpoints.trace(shard)
         is_new = self._causes.get(shard.number) == NEW_SESSION
         start_seq = journal.position(shard.number) or end_seq

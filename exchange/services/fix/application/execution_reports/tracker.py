@@ -250,7 +250,8 @@ class ExecutionTracker:
 
         Raises ClientError.
         """
-        peer, recovery = self.peer, self.recovery
+        peer = self.peer
+        recovery = self.recovery
         pages = client.execution_pages(
             peer.journal.position(shard.number) + 1,
             member=self.member.copied,
