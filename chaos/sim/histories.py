@@ -108,7 +108,7 @@ class NodeHistory:
 
     def _report(self) -> None:
         first_seq = self.index.first_seq
-        longer = [*self._copier.longer_peers(first_seq), *self._copier.unknown_peers()]
+        longer = self._copier.possibly_longer_peers(first_seq)
         self.node.replica.set_longer_histories(longer if first_seq > self.pruned_before else [])
 
     def _ask(self, peer: NodeHistory, want: RepairRequest) -> RepairReply | None:

@@ -32,6 +32,11 @@ class PrefixSearch:
         """The highest equal index once `done`; None if the logs differ even at `low`."""
         return self._highest_equal if self._highest_equal >= self.low else None
 
+    @property
+    def first_different(self) -> int:
+        """The index after `common`, or `low` if there is none."""
+        return self._highest_equal + 1
+
     def answer(self, index: int, *, equal: bool) -> None:
         """Record the probe result at `index` and choose the next index to probe."""
         if equal:

@@ -106,7 +106,7 @@ class LogStream:
             state.send(peer.name, Probe(search.asked))
             return
         common = search.common
-        if common is None and search.low <= peer.hello.committed:
+        if common is None and search.first_different <= peer.hello.committed:
             # The logs differ at an entry that the follower has committed, so it must refuse.
             self._offer_snapshot(peer, search.low - 1)
         elif common is None:

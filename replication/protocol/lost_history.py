@@ -46,7 +46,4 @@ def _proves_a_loss(state: NodeState, peer: FollowerProgress) -> bool:
     if committed > state.tail.last_index:
         return True
     search = peer.search
-    if search is None or not search.done:
-        return False
-    first_different = search.low if search.common is None else search.common + 1
-    return first_different <= committed
+    return search is not None and search.done and search.first_different <= committed

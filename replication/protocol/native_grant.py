@@ -25,8 +25,9 @@ PAUSE_NS: Final = 100 * MS
 """Between two grants, so that the replica has a few ticks to deal with what ended the first."""
 
 # The messages that the replica handles without recalling the grant, by the kind of their sender.
-_FROM_GRANTED: Final = (m.Heartbeat, m.DigestReport, m.Health)
-_FROM_UNCOUNTED: Final = (m.Ack, m.DigestReport, m.ProbeReply, m.SnapshotPull, m.Health)
+_FROM_ANY: Final = (m.DigestReport, m.Health, m.LongerHistories)
+_FROM_GRANTED: Final = (m.Heartbeat, *_FROM_ANY)
+_FROM_UNCOUNTED: Final = (m.Ack, m.ProbeReply, m.SnapshotPull, *_FROM_ANY)
 
 
 class NativeGrant(NamedTuple):
@@ -154,7 +155,7 @@ class GrantManager:
     def is_routine(self, peer: str, envelope: m.Envelope) -> bool:
         """Whether the replica can handle a message while the grant goes on."""
         routine_types = _FROM_GRANTED if peer in self._granted_sync_ids else _FROM_UNCOUNTED
-        if type(envelope.body) not in (*routine_types, m.LongerHistories):
+        if type(envelope.body) not in routine_types:
             return False
         sent_under = (envelope.cluster, envelope.generation, envelope.epoch, envelope.primary)
         return sent_under == self._authority()

@@ -150,8 +150,7 @@ class Takeover:
         state = self._state
         silent_ns = state.now_ns - max(self._follower.heard_ns, self._started_ns)
         text = why_nobody_leads(state, self.recovery) if silent_ns > NO_PRIMARY_AFTER_NS else ""
-        is_held_back = self._is_futile and self._futile_takeovers.delay_ns(state.now_ns) > 0
-        if text and is_held_back and state.register_healthy and self._has_complete_log:
+        if text and self._futile_delay_ns and state.register_healthy and self._has_complete_log:
             text = why_takeover_waits(state)
         state.alarm("NO_PRIMARY", text)
 
@@ -181,6 +180,10 @@ class Takeover:
         kinds = {DATA, DR} if register.on_single_copy == "spare" else {DATA}
         others = state.links.keys() - {register.primary, *register.fenced}
         return not any(state.plan.kind(name) in kinds for name in others)
+
+    @property
+    def _futile_delay_ns(self) -> int:
+        return self._futile_takeovers.delay_ns(self._state.now_ns) if self._is_futile else 0
 
     def on_offer(self, offer: TransferOffer) -> None:
         """Accept the primary's offer of the lead by proposing a takeover, or refuse it."""
@@ -350,8 +353,7 @@ class Takeover:
             due_ns = max(due_ns, self._stale_since_ns + 4 * timing.retry)
         if self._has_seen_no_primary:
             due_ns = max(due_ns, self._started_ns + timing.boot_grace)
-        if self._is_futile:
-            due_ns += self._futile_takeovers.delay_ns(state.now_ns)
+        due_ns += self._futile_delay_ns
         position = 1 + state.plan.rank(state.me.name)
         return due_ns + position * timing.stagger + takeover_delay_ns(state)
 

@@ -53,6 +53,10 @@ class EventCopier:
             name for name in self._peers if name not in first_seqs or name in self._older_releases
         ]
 
+    def possibly_longer_peers(self, first_seq: int) -> list[str]:
+        """The peers that hold older events, or may."""
+        return [*self.longer_peers(first_seq), *self.unknown_peers()]
+
     def expected_from(self, first_seq: int, now_s: float) -> int:
         """The oldest event for which a reader should wait; `first_seq` if there is none."""
         if now_s - self._progress_s > PATIENCE_S:

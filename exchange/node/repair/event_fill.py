@@ -162,7 +162,9 @@ class EventFiller:
         first_seq = history.first_seq
         has_gap = self._has_gap(history)
         longer = copier.longer_peers(first_seq) if has_gap else []
-        self._replicator.set_longer_histories([*longer, *copier.unknown_peers()] if has_gap else [])
+        self._replicator.set_longer_histories(
+            copier.possibly_longer_peers(first_seq) if has_gap else []
+        )
         if not longer:
             self._alarm("")
         elif problem:

@@ -182,6 +182,6 @@ class CheckpointKeeper:
                 for counter in concerned:
                     counter.count(batch)
                 seq = batch.head.last_seq + 1
-                events = events + batch.head.event_count
+                events += batch.head.event_count
                 yield None
         yield seq

@@ -202,7 +202,7 @@ class SequencedStream:
                 if self.number <= target:
                     return
                 count = len(reports.packets(history.batch_at(seq)))
-                self.number = self.number - count
+                self.number -= count
                 self._seq = seq
                 yield None
 
@@ -236,7 +236,7 @@ class SequencedStream:
                 if number + count > target:
                     yield Checkpoint(number, start)
                     return
-                number = number + count
+                number += count
                 seq = batch.head.last_seq + 1
                 yield None
         yield Checkpoint(target, seq)

@@ -13,6 +13,7 @@ from replication.protocol.late_members import LateMembers
 from replication.protocol.takeover import Takeover
 
 STANDBY, TAKEOVER, PRIMARY, SECOND_FAULT = range(len(SCENARIOS))
+NEEDS_NATIVE_LOOP = pytest.mark.skipif(bool(why_unavailable()), reason=why_unavailable())
 
 
 def violation_of(scenario, round_number=0, *, native=False):
@@ -26,11 +27,9 @@ def test_two_of_three_trade(scenario):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("native", [False, True])
+@pytest.mark.parametrize("native", [False, pytest.param(True, marks=NEEDS_NATIVE_LOOP)])
 @pytest.mark.parametrize("scenario", [STANDBY, PRIMARY])
 def test_a_sick_node_stalls_trading_for_a_bounded_time(scenario, native):
-    if native and why_unavailable():
-        pytest.skip(why_unavailable())
     assert violation_of(scenario, native=native) == ""
 
 
