@@ -1,8 +1,8 @@
 """Members that come and go, and the judge of their reports (invariant I17).
 
 A member gets every report once, whichever node leads and however that node got its data. It resumes
-from its position at the node that serves. It may be told that reports are gone only if retention
-has given them up, or if the disks of all nodes together no longer have them.
+from its position at the node that serves. A node may report a gap only if retention has pruned
+those events, or if no node's disk has them.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class Reader:
 
     Attributes:
         position: the next event that it needs.
-        gaps: the events of which it was told that they are gone.
+        gaps: the ranges of events that a node reported as pruned.
     """
 
     def __init__(self, member_id: int) -> None:
@@ -145,6 +145,6 @@ class ReportCheck:
         if holders and last >= leader.pruned_before:
             raise Violation(
                 "I17",
-                f"{leader.node.name} tells member {reader.member_id} that events {gap.start} to "
+                f"{leader.node.name} reports to member {reader.member_id} that events {gap.start} to "
                 f"{last} are gone, but event {last} is on {' and '.join(holders)}",
             )

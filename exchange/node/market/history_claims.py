@@ -6,6 +6,10 @@ trading, and an operator who finds the client wrong ends the alarm with a record
 
 Only the primary judges, once it has a lease and has applied its log: any other node may lag. A
 position that a known fork has lost lies below the new history, and is never beyond it.
+
+These count as claims: an OUCH login that names its session and a number beyond the next one, a
+stream that starts beyond the log, and an event reader that saw another event at its position. An
+OUCH login with a blank session does not, since it may mean a session that has ended.
 """
 
 from __future__ import annotations

@@ -38,7 +38,7 @@ LACKING: Final = "this node's event history is shorter than its peers': it lacks
 class EventFiller:
     """Copies older events from the peers in the background, while this node's history has a gap.
 
-    It also tells replication which peers have the longer history. Event loop thread.
+    It also reports to replication which peers have the longer history. Event loop thread.
 
     Args:
         reserve_bytes: the node's disk reserve.

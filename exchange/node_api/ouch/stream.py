@@ -6,7 +6,7 @@ are pruned. `checkpoints.py` sees to it that one is left.
 
 None may be left after an offline prune, or after pruning by an older release. The number of lost
 messages is then unknown. The session goes on one number above what the client asks for, with the
-first message that it cannot have received, and the client is told of the gap.
+first message that it cannot have received, and a debug packet reports the gap.
 """
 
 from __future__ import annotations

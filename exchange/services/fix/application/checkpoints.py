@@ -3,6 +3,9 @@
 A checkpoint is the value of a session's `fix.scope` record, one on each shard. To the exchange, a
 session is a member and a SenderCompID. Releases up to 0.5.0 wrote that record empty, just before
 the first order that had the session's own id scope.
+
+Under edition 0.2, orders do not name their session. A checkpoint then lists the order sessions of
+the last ORDER_SESSIONS_MAX connections, and the client gets a News if there may be older ones.
 """
 
 from __future__ import annotations

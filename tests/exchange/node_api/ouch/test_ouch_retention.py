@@ -90,7 +90,7 @@ async def test_retention_waits_for_a_checkpoint_but_not_for_ever(pruning, monkey
     await prune(v)
 
 
-@pytest.mark.promise("trading/ouch.md", "A member is told which reports are gone, and trades on")
+@pytest.mark.promise("trading/ouch.md", "A member gets the range of pruned reports, and trades on")
 async def test_a_session_without_a_checkpoint_goes_on_after_a_gap(pruning):
     v = await pruning(NEVER_S)
     alice = await rest_and_leave(v)

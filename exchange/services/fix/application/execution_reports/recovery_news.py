@@ -1,4 +1,4 @@
-"""The News (B) that tell a FIX client about reports that it may lack, or may get twice.
+"""The News (B) that warn a FIX client of reports that it may lack, or may get twice.
 
 Each has one Text (58). A range is given in event numbers, which are the ExecIDs of all reports but
 fills, with the shard's `id_base`.
