@@ -145,6 +145,6 @@ class ReportCheck:
         if holders and last >= leader.pruned_before:
             raise Violation(
                 "I17",
-                f"{leader.node.name} reports to member {reader.member_id} that events {gap.start} to "
-                f"{last} are gone, but event {last} is on {' and '.join(holders)}",
+                f"{leader.node.name} reports to member {reader.member_id} that events {gap.start} "
+                f"to {last} are gone, but event {last} is on {' and '.join(holders)}",
             )
