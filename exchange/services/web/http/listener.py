@@ -11,10 +11,12 @@ from typing import Any, cast
 
 from aiohttp import web
 from aiohttp.http import HttpProcessingError
+from aiohttp.http_exceptions import LineTooLong
 
 from exchange.config.address import is_loopback
 from exchange.services.runtime.ipc.shared_memory import UsageCounts
 from exchange.services.web.config import Config
+from exchange.services.web.http.responses import DEFAULT_HEADERS
 from exchange.services.web.problems import Problem
 from exchange.services.web.proxies import TrustedProxies
 
@@ -22,12 +24,26 @@ FIRST_REQUEST_S = 10.0
 KEEPALIVE_S = 75.0
 REFUSAL_LINGER_S = 0.5
 SHUTDOWN_S = 2.0
+LINE_BYTES_MAX = 8190
+HEADERS_MAX = 128
 
 
 def too_many_connections(scope: str, limit: int) -> Problem:
     """The refusal of one more connection."""
     detail = f"{scope} is at its limit of {limit} connections; reuse one or retry later"
     return Problem(429, "TOO_MANY_CONNECTIONS", detail)
+
+
+def _unparsable(error: HttpProcessingError) -> Problem:
+    """The refusal of a request that the HTTP parser rejected."""
+    if isinstance(error, LineTooLong):
+        detail = (
+            f"the URL or a header is longer than {LINE_BYTES_MAX} bytes; "
+            "shorten it, or split the request into several"
+        )
+    else:
+        detail = f"send HTTP/1.1 with at most {HEADERS_MAX} headers: {error.message}"
+    return Problem(400, "MALFORMED_MESSAGE", detail)
 
 
 class Connection(web.RequestHandler):
@@ -48,6 +64,9 @@ class Connection(web.RequestHandler):
             access_log=None,  # type: ignore[arg-type]
             keepalive_timeout=KEEPALIVE_S,
             auto_decompress=False,
+            max_line_size=LINE_BYTES_MAX,
+            max_field_size=LINE_BYTES_MAX,
+            max_headers=HEADERS_MAX,
         )
         self._counts = counts
         self._config, self._proxies = config, proxies
@@ -82,6 +101,23 @@ class Connection(web.RequestHandler):
         super().connection_lost(exc)
         self.first_request_deadline.cancel()
         self._release()
+
+    def handle_error(
+        self,
+        request: web.BaseRequest,
+        status: int = 500,
+        exc: BaseException | None = None,
+        message: str | None = None,
+    ) -> web.StreamResponse:
+        """Answer malformed HTTP, which reaches no middleware, with a problem document."""
+        # The base class raises if a part of a response has been sent.
+        plain = super().handle_error(request, status, exc, message)
+        if not isinstance(exc, HttpProcessingError):
+            return plain
+        response = _unparsable(exc).response()
+        response.headers.update(DEFAULT_HEADERS)
+        response.force_close()
+        return response
 
     def log_exception(self, *args: Any, **details: Any) -> None:
         """Keep malformed HTTP, which is answered with 400, out of the error log."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from urllib.parse import urlsplit
 
 import aiohttp
@@ -70,6 +71,37 @@ async def test_a_malformed_request_is_a_problem_document(alice):
     await alice.get("/nothing", status=404)
     await alice.patch("/instruments", status=405)
     assert alice.headers["Allow"] == "GET"
+
+
+async def exchange_bytes(rig, request):
+    """Send bytes that no HTTP client would, and read until the server closes the connection."""
+    reader, writer = await asyncio.open_connection("127.0.0.1", urlsplit(rig.url).port)
+    writer.write(request)
+    answer = await reader.read()
+    writer.close()
+    head, _, body = answer.decode().partition("\r\n\r\n")
+    return head.split("\r\n"), body
+
+
+async def test_http_that_cannot_be_parsed_is_a_problem_document(rig, alice):
+    start = b"GET /api/v1/me HTTP/1.1\r\nHost: localhost\r\n"
+    for request, cause in (
+        (b"GET /api/v1/me?key=" + b"x" * 8191 + b" HTTP/1.1\r\n\r\n", "8190 bytes"),
+        (start + b"Authorization: " + b"x" * 8191 + b"\r\n\r\n", "8190 bytes"),
+        (start + b"Key: x\r\n" * 129 + b"\r\n", "Too many headers"),
+        (start + b"Authorization: x\x00\r\n\r\n", "Invalid header value"),
+        (start + b"Content-Length: x\r\n\r\n", "Content-Length"),
+        (b"8=FIX.4.4\x0135=A\x01\r\n\r\n", "Invalid method"),
+    ):
+        head, body = await exchange_bytes(rig, request)
+
+        assert head[0].endswith(" 400 Bad Request")
+        assert "Content-Type: application/problem+json" in head
+        assert "X-Content-Type-Options: nosniff" in head
+        problem = json.loads(body)
+        assert problem["code"] == "MALFORMED_MESSAGE"
+        assert cause in problem["detail"]
+    await alice.get("/me", headers={"Key": "x" * 8000})
 
 
 async def test_no_member_sees_or_changes_anothers_data(rig, alice, bob):
