@@ -22,6 +22,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Literal
+from unittest import mock
 
 import msgspec
 
@@ -31,7 +32,7 @@ from exchange.node.composition import serve
 from exchange.node.market import engine_recovery
 from exchange.sequencer.committer import Committer
 from exchange.sequencer.sequencer import Draft, Sequencer
-from replication.protocol.in_sync_set import InSyncSetManager
+from replication.protocol.node_state import NodeState
 from replication.protocol.primary import Primary
 from storage import wal
 from storage.data_directory import DataDirectory
@@ -42,6 +43,11 @@ from storage.marker import MARKER_FILE
 
 WRITE_S = 0.02
 LOST_ENTRIES = 5
+
+
+def replace(owner: object, name: str, faulty: object) -> None:
+    """Raise if `name` is gone: a plain assignment would leave a sound node."""
+    mock.patch.object(owner, name, faulty).start()
 
 
 def early_answer() -> None:
@@ -55,7 +61,7 @@ def early_answer() -> None:
             time.sleep(WRITE_S)
         return work
 
-    Committer._next = answer_first  # type: ignore[method-assign]  # noqa: SLF001 - as above
+    replace(Committer, "_next", answer_first)
 
 
 def lost_tail() -> None:
@@ -68,7 +74,7 @@ def lost_tail() -> None:
         data.journal.truncate_suffix(first_lost, data.quarantine_path, "the fault of this test")
         return data
 
-    DataDirectory.open = classmethod(open_and_cut)  # type: ignore[method-assign, arg-type, assignment]
+    replace(DataDirectory, "open", classmethod(open_and_cut))
 
 
 def gone() -> None:
@@ -81,7 +87,7 @@ def gone() -> None:
         data: DataDirectory = open_directory(cls, path, **settings)
         return data
 
-    DataDirectory.open = classmethod(open_once)  # type: ignore[method-assign, arg-type, assignment]
+    replace(DataDirectory, "open", classmethod(open_once))
 
 
 def forgetful() -> None:
@@ -92,8 +98,8 @@ def forgetful() -> None:
         self._state.remembered_orders.clear()
         return apply(self, entry)
 
-    ReferenceEngine.apply = forget_and_apply  # type: ignore[method-assign]
-    engine_recovery.build_engine = lambda _: ReferenceEngine()  # type: ignore[assignment, attr-defined]
+    replace(ReferenceEngine, "apply", forget_and_apply)
+    replace(engine_recovery, "build_engine", lambda _: ReferenceEngine())
 
 
 def believing() -> None:
@@ -104,7 +110,7 @@ def believing() -> None:
         now_ns = self._last_ts_ns = time.time_ns()
         return draft(self, now_ns, timer_ns)
 
-    Sequencer.draft = draft_now  # type: ignore[method-assign]
+    replace(Sequencer, "draft", draft_now)
 
 
 def patient() -> None:
@@ -113,7 +119,7 @@ def patient() -> None:
     def look_away(self: Primary, **_: bool) -> None:
         pass
 
-    Primary._watch_disk = look_away  # type: ignore[method-assign]  # noqa: SLF001 - as above
+    replace(Primary, "_watch_disk", look_away)
 
 
 def careless() -> None:
@@ -131,18 +137,13 @@ def careless() -> None:
             return write(*arguments)
         return None
 
-    WriteTransaction.__exit__ = leave_content  # type: ignore[method-assign]
-    LmdbJournal.on_disk = write_content  # type: ignore[assignment]
+    replace(WriteTransaction, "__exit__", leave_content)
+    replace(LmdbJournal, "on_disk", write_content)
 
 
 def reckless() -> None:
     """One copy is always enough."""
-
-    def enough(self: InSyncSetManager) -> bool:
-        return True
-
-    InSyncSetManager._one_is_enough = enough  # type: ignore[method-assign]  # noqa: SLF001 - as above
-    Primary.may_commit = property(lambda _: True)  # type: ignore[method-assign, assignment]
+    replace(NodeState, "one_copy_is_enough", property(lambda _: True))
 
 
 def unfenced() -> None:
@@ -151,13 +152,13 @@ def unfenced() -> None:
     def lasting_lease(self: Primary) -> int:
         return self._state.now_ns + self._state.timing.lease
 
-    Primary.counted_members = lambda _: []  # type: ignore[method-assign, assignment]
-    Primary.lease_until_ns = lasting_lease  # type: ignore[method-assign]
+    replace(Primary, "counted_members", lambda _: [])
+    replace(Primary, "lease_until_ns", lasting_lease)
 
 
 def unflushed() -> None:
     """Leave each append in the page cache."""
-    wal.WriteAheadLog.flush = lambda _: None  # type: ignore[method-assign, assignment]
+    replace(wal.WriteAheadLog, "flush", lambda _: None)
 
 
 FAULTS = {
