@@ -128,7 +128,8 @@ async def withdraw(page, secret, asset, amount):
 
 
 async def pay_out(staff, page, asset):
-    row = rows(staff, "Withdrawals").filter(has_text=asset)
+    # Match the amount, since the holders' names contain an asset too.
+    row = rows(staff, "Withdrawals").filter(has_text=re.compile(rf"\d\s{asset}"))
     await click(row, "Approve")
     await complete(staff, {}, "Confirm")
     await click(row, "Claim")
@@ -198,6 +199,7 @@ async def test_two_visitors_sign_up_deposit_trade_and_withdraw(venue):
         await kill_and_await_successor(web, (staff, seller, buyer))
 
         await withdraw(buyer, buyers_secret, "SOL", "2")
+        await expect(rows(staff, "Withdrawals")).to_have_count(2)
         await pay_out(staff, seller, "USD")
         await pay_out(staff, buyer, "SOL")
         await venue.mail.take("sol@example.test", "Withdrawal")
