@@ -252,6 +252,13 @@ class Cluster:
         primary = leading[0] if len(leading) == 1 else ""
         return View(nodes, frozenset(newest.register.in_sync), primary, int(newest.register.epoch))
 
+    async def is_level(self) -> bool:
+        """Whether every node with a log answers, and all have applied the same entries."""
+        nodes = (await self.look()).nodes
+        if not nodes.keys() >= set(self.log_names):
+            return False
+        return len({nodes[name].applied_seq for name in self.log_names}) == 1
+
     async def wait_primary(self, timeout_s: float = HEALTHY_S, *, above: int = -1) -> View:
         """Return once one node leads, in an epoch greater than `above`. Raises NodeDied."""
         return await self._wait(lambda view: bool(view.primary) and view.epoch > above, timeout_s)

@@ -81,14 +81,8 @@ async def venue(path, *, auth="open", limits=None, edition="0.6", relayed=False)
                 endpoint = nodes.processes[name].endpoint if name in nodes.processes else name
                 return StockClient(cleanup, endpoint, *metadata, tls=tls_of(certificate), **options)
 
-            async def is_level():
-                found = (await nodes.look()).nodes
-                return (
-                    len({found[name].applied_seq for name in nodes.log_names if name in found}) == 1
-                )
-
             view = await nodes.wait_whole()
-            await eventually(is_level)
+            await eventually(nodes.is_level)
             others = [name for name in nodes.processes if name != view.primary]
             credentials = [bearer("root")] if auth == "token" else []
             for name in others if edition == "0.6" else ():

@@ -132,10 +132,6 @@ async def own_status(process):
         return (await client.status()).nodes[0]
 
 
-async def has_applied_as_much(process, other):
-    return (await own_status(process)).applied_seq == (await own_status(other)).applied_seq
-
-
 async def has_no_alarm(process):
     return not (await own_status(process)).alarms
 
@@ -180,7 +176,7 @@ async def test_a_node_copies_once_its_peer_is_upgraded(tmp_path):
     async with processes.traded(tmp_path, tables, serve=released_serve("0.5.0")) as cluster:
         rebuilt, peer = cluster.processes["n1"], cluster.processes["n2"]
         for first_order in 100, 110:
-            await eventually(lambda: has_applied_as_much(peer, rebuilt))
+            await eventually(cluster.is_level)
             await snapshot(peer)
             await processes.trade(cluster.endpoints, range(first_order, first_order + 10))
         peer.stop()

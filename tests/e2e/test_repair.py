@@ -72,14 +72,7 @@ async def roles(cluster):
 
 async def kill_all(cluster):
     """Once all copies have the same entries."""
-
-    async def are_level():
-        nodes = (await cluster.look()).nodes
-        return (
-            len({nodes[one].applied_seq if one in nodes else one for one in cluster.log_names}) == 1
-        )
-
-    await eventually(are_level)
+    await eventually(cluster.is_level)
     for process in cluster.processes.values():
         process.pause()
     for process in cluster.processes.values():
