@@ -45,6 +45,7 @@ from chaos.rig.order_paths import commands_by_path, wait_native
 from chaos.rig.process import SERVE, NodeDied
 from chaos.rig.pruned_node import PRUNED_NODE
 from chaos.rig.site import Site
+from cli.local.cluster_files import Tables
 from exchange.client import AsyncClient, ClientError
 from exchange.client.messages import GetDigestResponse
 from exchange.config.address import is_loopback
@@ -149,6 +150,7 @@ class ClusterRun:
         settle: runs in each round once the cluster is whole, before its files are read.
         engine: replays the log, as Checker takes it.
         load_share: scales the rate of every client.
+        tables: of each node's configuration, unless the faults need retention.
 
     Attributes:
         summary: what was done so far.
@@ -170,6 +172,7 @@ class ClusterRun:
         settle: Step = nothing,
         engine: Engine | None = None,
         load_share: float = 1.0,
+        tables: Tables = TABLES,
     ) -> None:
         self.summary = ClusterSummary(seed)
         self._chance = random.Random(seed)
@@ -182,7 +185,7 @@ class ClusterRun:
         self._is_pruned = RETENTION in needs
         self._cluster = Cluster(
             directory,
-            PRUNING if self._is_pruned else TABLES,
+            PRUNING if self._is_pruned else tables,
             relayed=NETWORK in needs,
             site=site,
             shimmed=SHIM in needs,

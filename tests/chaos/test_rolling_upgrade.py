@@ -26,6 +26,13 @@ WAIT_S = 60
 RACING_RELEASES = ("0.1.0", "0.2.0", "0.3.0")
 """Their primary can raise its epoch before its successor takes over, and then keeps the lead."""
 
+LIGHT_WORK = {"load_share": 0.25, "tables": {}}
+"""For three data nodes, where a standby that acknowledges late must leave the in-sync set.
+
+The released builds have only the Python engine. Beside a native standby, theirs is late under the
+full load, and stands still for seconds in each of the frequent snapshots. It would never return.
+"""
+
 
 def has_older_rules(release):
     return RELEASES[release].rules < NEWEST_RULES
@@ -123,13 +130,15 @@ async def keep_the_old_build_out(release, bent):
 
 @pytest.mark.promise("README.md", "Upgrades are rolling")
 @pytest.mark.parametrize(
-    ("release", "layout"),
+    ("release", "layout", "work"),
     [
-        *(pytest.param(release, WITH_ARBITER, id=release) for release in RELEASES),
-        pytest.param("0.5.0", THREE_COPIES, id="0.5.0-three-copies"),
+        *(pytest.param(release, WITH_ARBITER, {}, id=release) for release in RELEASES),
+        pytest.param("0.5.0", THREE_COPIES, LIGHT_WORK, id="0.5.0-three-copies"),
     ],
 )
-def test_rolling_upgrade_rollback_and_activation_lose_and_double_nothing(tmp_path, release, layout):
+def test_rolling_upgrade_rollback_and_activation_lose_and_double_nothing(
+    tmp_path, release, layout, work
+):
     steps = (upgrade_all_but_n1, roll_n2_back, upgrade_the_rest_and_activate)
     faults = [Fault(step.__name__, partial(step, release), nothing) for step in steps]
     faults.append(FAULTS["kill_primary"])
@@ -144,6 +153,7 @@ def test_rolling_upgrade_rollback_and_activation_lose_and_double_nothing(tmp_pat
         site=loopback(tmp_path, relayed=False, kinds=layout.kinds),
         grpc_only=grpc_only,
         on_single_copy=layout.on_single_copy,
+        **work,
     )
     summary = asyncio.run(run.run(faults))
     assert summary.violations == []
