@@ -58,15 +58,20 @@ MINUTES :=
 JOBS ?= $(if $(filter test,$@),3,4)
 PYTEST = $(BIN)/python -m pytest -n $(JOBS) --dist worksteal
 CHANGES = --since="$(SINCE)" $(if $(MINUTES),--minutes=$(MINUTES) --began=$(shell date +%s))
-# $(call IN_TURNS,OPTIONS) runs the tests that can share the machine, then those that add network
-# interfaces, then the trading day alone. pytest exits with 5 if a turn has no test.
+SHARING = $(addprefix --ignore=,$(HOSTS) $(NAMESPACES) $(DAY))
+# $(call IN_TURNS,OPTIONS,TURNS) runs the given turns of the tests that can share the machine, then
+# those that add network interfaces, then the trading day alone. pytest exits with 5 if a turn has
+# no test.
 IN_TURNS = @failed=0; \
-  for turn in "-n 4 $(addprefix --ignore=,$(HOSTS) $(NAMESPACES) $(DAY))" \
+  for turn in $(2) \
     "-n 2 $(HOSTS) $(NAMESPACES)" "-n 0 $(DAY)"; do \
     $(BIN)/python -m pytest --dist worksteal $$turn $(1) $(ARGS) || \
       { [ $$? = 5 ] && echo "This turn had no test to run, which is no fault."; } || failed=1; \
   done; \
   exit $$failed
+# Most long tests load a cluster whose nodes each have a session. Linux shares the cores by session,
+# and all workers have one between them, so four such tests at once starve the workers.
+LONG_APART = "-n 4 -m not(long) $(SHARING)" "-n 2 -m long $(SHARING)"
 
 # Bytecode is kept, whatever the environment wants: without it each of the hundreds of processes
 # that the tests start would compile the whole program again, half a second each time.
@@ -100,13 +105,13 @@ check: ## before submitting: lint, test and test-changed; SINCE=commit
 	@tests/check
 
 test-changed: $(STAMP) judges ## the signature tests and all tests of the areas changed SINCE=commit, but for the quick ones
-	$(call IN_TURNS,--tier=rest --tier=required --tier=optional $(CHANGES))
+	$(call IN_TURNS,--tier=rest --tier=required --tier=optional $(CHANGES),$(LONG_APART))
 
 test-rest: $(STAMP) ## the tests of test-full that `make test` leaves out
 	$(PYTEST) --tier=rest $(ARGS)
 
 test-required: $(STAMP) judges ## the slow and outside tests that CI always runs: promises, core areas, releases, clients
-	$(call IN_TURNS,--tier=required)
+	$(call IN_TURNS,--tier=required,"-n 4 $(SHARING)")
 
 test-optional: $(STAMP) ## the other slow tests of the areas changed SINCE=commit; MINUTES=n sets a deadline
 	$(BIN)/python -m pytest -n 3 --dist worksteal --tier=optional $(CHANGES) \
