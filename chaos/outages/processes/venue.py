@@ -53,8 +53,11 @@ class _Child:
 
     async def start(self, endpoint: str = "", failure: Failure | None = None) -> str:
         with self._log.open("ab") as log:
+            # Linux shares the cores by session, so in ours it could starve beside other tests'
+            # nodes. It needs no Ctrl-C, because it stops at the end of its input.
+            command = sys.executable, "-m", child.__name__
             self._process = await asyncio.create_subprocess_exec(
-                sys.executable, "-m", child.__name__, stdin=PIPE, stdout=PIPE, stderr=log
+                *command, stdin=PIPE, stdout=PIPE, stderr=log, start_new_session=True
             )
         self._input = cast("asyncio.StreamWriter", self._process.stdin)
         self._reading = asyncio.create_task(self._read())
