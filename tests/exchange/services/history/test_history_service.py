@@ -108,7 +108,7 @@ async def test_a_host_with_an_empty_disk_gets_pruned_history_from_another(tmp_pa
         await trade(v)
         await eventually(lambda: listed(v.admin, "trades"))
         await v.caught_up()
-        # Retention prunes only what a heartbeat has reported, and a new copy goes by that too.
+        # A new copy is ready once it is as far as this one's last heartbeat says.
         await v.host.shared.link.report()
         log = v.node.core.feeds.history
         await log.settle()
