@@ -12,26 +12,48 @@ TIMEOUT_S = 60
 FIRST_PAUSE_S = 0.002
 
 
+class _Pauses:
+    """The pauses between attempts, which double up to `every` seconds.
+
+    A slow attempt earns a longer one, up to a tenth of the time waited so far. On a busy machine,
+    polling would otherwise take the CPU from the processes that the test waits for.
+    """
+
+    def __init__(self, every):
+        self._every = every
+        self._usual_s = FIRST_PAUSE_S
+        self._began = self._attempt_began = time.monotonic()
+
+    def next_s(self):
+        now = time.monotonic()
+        earned_s = min(4 * (now - self._attempt_began), (now - self._began) / 10, 0.5)
+        pause_s = max(self._usual_s, earned_s)
+        self._usual_s = min(2 * self._usual_s, self._every)
+        self._attempt_began = now + pause_s
+        return pause_s
+
+
 def until(condition, what="", *, seconds=TIMEOUT_S, every=0.02):
     """Return the first true result of `condition`.
 
     `what` is text for the failure message, or a function that is called for it on failure.
-    The pause between attempts doubles up to `every` seconds.
+    `every` is the usual pause between attempts, in seconds.
     """
     __tracebackhide__ = True
-    deadline, pause = time.monotonic() + seconds, FIRST_PAUSE_S
+    deadline = time.monotonic() + seconds
+    pauses = _Pauses(every)
     while not (result := condition()):
         if time.monotonic() > deadline:
             raise _timed_out(condition, what, seconds, repr(result))
-        time.sleep(pause)
-        pause = min(2 * pause, every)
+        time.sleep(pauses.next_s())
     return result
 
 
 async def eventually(condition, what="", *, seconds=TIMEOUT_S, every=0.02):
     """As `until`. The condition may return a coroutine, which the deadline also limits."""
     __tracebackhide__ = True
-    last, pause = "none, the first call did not return", FIRST_PAUSE_S
+    last = "none, the first call did not return"
+    pauses = _Pauses(every)
     try:
         async with asyncio.timeout(seconds) as deadline:
             while True:
@@ -39,8 +61,7 @@ async def eventually(condition, what="", *, seconds=TIMEOUT_S, every=0.02):
                 if result := await result if inspect.iscoroutine(result) else result:
                     return result
                 last = repr(result)
-                await asyncio.sleep(pause)
-                pause = min(2 * pause, every)
+                await asyncio.sleep(pauses.next_s())
     except TimeoutError as error:
         if not deadline.expired():
             raise
