@@ -14,7 +14,7 @@ from chaos.faults.fault import Fault, nothing
 from chaos.rig.order_paths import wait_native
 from chaos.rig.process import SERVE
 from chaos.rig.site import loopback
-from chaos.runs.cluster_run import ClusterRun
+from chaos.runs.cluster_run import TABLES, ClusterRun
 from cli.deployment.layouts import THREE_COPIES, WITH_ARBITER
 from exchange.client import ClientError
 from exchange.model.versions.rules_version import NEWEST_RULES
@@ -26,12 +26,14 @@ WAIT_S = 60
 RACING_RELEASES = ("0.1.0", "0.2.0", "0.3.0")
 """Their primary can raise its epoch before its successor takes over, and then keeps the lead."""
 
-LIGHT_WORK = {"load_share": 0.25, "tables": {}}
-"""For three data nodes, where a standby that acknowledges late must leave the in-sync set.
+LOAD_SHARE = 0.25
+"""The released builds have only the Python engine, whose snapshots take longer as orders pile up.
 
-The released builds have only the Python engine. Beside a native standby, theirs is late under the
-full load, and stands still for seconds in each of the frequent snapshots. It would never return.
+Under the full load on a slow machine, such a standby falls ever further behind a native primary.
 """
+
+NO_PERIODIC_SNAPSHOTS = {}
+"""For three data nodes, where a standby that stands still in snapshots leaves the in-sync set."""
 
 
 def has_older_rules(release):
@@ -130,14 +132,14 @@ async def keep_the_old_build_out(release, bent):
 
 @pytest.mark.promise("README.md", "Upgrades are rolling")
 @pytest.mark.parametrize(
-    ("release", "layout", "work"),
+    ("release", "layout", "tables"),
     [
-        *(pytest.param(release, WITH_ARBITER, {}, id=release) for release in RELEASES),
-        pytest.param("0.5.0", THREE_COPIES, LIGHT_WORK, id="0.5.0-three-copies"),
+        *(pytest.param(release, WITH_ARBITER, TABLES, id=release) for release in RELEASES),
+        pytest.param("0.5.0", THREE_COPIES, NO_PERIODIC_SNAPSHOTS, id="0.5.0-three-copies"),
     ],
 )
 def test_rolling_upgrade_rollback_and_activation_lose_and_double_nothing(
-    tmp_path, release, layout, work
+    tmp_path, release, layout, tables
 ):
     steps = (upgrade_all_but_n1, roll_n2_back, upgrade_the_rest_and_activate)
     faults = [Fault(step.__name__, partial(step, release), nothing) for step in steps]
@@ -153,7 +155,8 @@ def test_rolling_upgrade_rollback_and_activation_lose_and_double_nothing(
         site=loopback(tmp_path, relayed=False, kinds=layout.kinds),
         grpc_only=grpc_only,
         on_single_copy=layout.on_single_copy,
-        **work,
+        load_share=LOAD_SHARE,
+        tables=tables,
     )
     summary = asyncio.run(run.run(faults))
     assert summary.violations == []
