@@ -58,20 +58,27 @@ MINUTES :=
 JOBS ?= $(if $(filter test,$@),3,4)
 PYTEST = $(BIN)/python -m pytest -n $(JOBS) --dist worksteal
 CHANGES = --since="$(SINCE)" $(if $(MINUTES),--minutes=$(MINUTES) --began=$(shell date +%s))
-SHARING = $(addprefix --ignore=,$(HOSTS) $(NAMESPACES) $(DAY))
-# $(call IN_TURNS,OPTIONS,TURNS) runs the given turns of the tests that can share the machine, then
-# those that add network interfaces, then the trading day alone. pytest exits with 5 if a turn has
-# no test.
+# Most of these start whole venues. With more than two at once, the nodes miss their deadlines.
+VENUES := tests/chaos tests/compatibility tests/conformance tests/e2e
+# These only compute. They have no deadline of their own, so they may get the CPU late or seldom.
+UNTIMED := $(filter-out %/test_determinism.py,$(wildcard tests/chaos/sim/test_*.py)) \
+  tests/chaos/outages/test_wealth.py tests/chaos/outages/test_weeks.py \
+  $(patsubst %,tests/compatibility/test_%.py,clearing_books research_editions rules) \
+  $(filter-out %/test_capture.py %/test_exit.py,$(wildcard tests/exchange/engine/native/test_*.py)) \
+  $(patsubst %,tests/replication/raft/test_raft_%.py,experiments lead mutants search) \
+  tests/exchange/engine/reference tests/exchange/model tests/fuzz tests/properties tests/test_tidy.py
+SKIP_UNTIMED :=
+SKIPPED = $(if $(SKIP_UNTIMED),$(addprefix --ignore=,$(UNTIMED)))
+NOT_SHARING = $(addprefix --ignore=,$(HOSTS) $(NAMESPACES) $(DAY))
+# $(call IN_TURNS,OPTIONS) runs the tests in four turns: most folders, those with whole venues, the
+# tests that add network interfaces, and the trading day. pytest exits with 5 if a turn has no test.
 IN_TURNS = @failed=0; \
-  for turn in $(2) \
-    "-n 2 $(HOSTS) $(NAMESPACES)" "-n 0 $(DAY)"; do \
+  for turn in "-n 4 $(addprefix --ignore=,$(VENUES)) $(SKIPPED)" \
+    "-n 2 $(VENUES) $(NOT_SHARING) $(SKIPPED)" "-n 2 $(HOSTS) $(NAMESPACES)" "-n 0 $(DAY)"; do \
     $(BIN)/python -m pytest --dist worksteal $$turn $(1) $(ARGS) || \
       { [ $$? = 5 ] && echo "This turn had no test to run, which is no fault."; } || failed=1; \
   done; \
   exit $$failed
-# Most long tests load a cluster whose nodes each have a session. Linux shares the cores by session,
-# and all workers have one between them, so four such tests at once starve the workers.
-LONG_APART = "-n 4 -m not(long) $(SHARING)" "-n 2 -m long $(SHARING)"
 
 # Bytecode is kept, whatever the environment wants: without it each of the hundreds of processes
 # that the tests start would compile the whole program again, half a second each time.
@@ -96,7 +103,7 @@ wheel: $(ALL_PACKAGES) ## build a manylinux wheel with the native modules, and t
 	@ls -t dist/*.whl | sed -n '1,2s/^/wheel: /p'
 
 ##@ Check
-.PHONY: check check-all guests test-changed test-optional test-required test-releases test-root adversaries debian-packages sanitize-build sanitize-threads
+.PHONY: check check-all guests test-changed test-optional test-required test-untimed test-releases test-root adversaries debian-packages sanitize-build sanitize-threads
 .PHONY: test test-rest test-full test-slow releases test-day judges conformance conformance-hosts image bots e2e-long bench sim outages chaos chaos-netns chaos-power mutants fuzz fuzz-native sanitize sim-register lint lint-js proto-check warnings
 test: $(STAMP) ## the quick tests; AREA=clearing runs all tests of an area instead
 	$(PYTEST) $(if $(AREA),--area="$(AREA)",--tier=quick) $(ARGS)
@@ -105,13 +112,18 @@ check: ## before submitting: lint, test and test-changed; SINCE=commit
 	@tests/check
 
 test-changed: $(STAMP) judges ## the signature tests and all tests of the areas changed SINCE=commit, but for the quick ones
-	$(call IN_TURNS,--tier=rest --tier=required --tier=optional $(CHANGES),$(LONG_APART))
+	$(call IN_TURNS,--tier=rest --tier=required --tier=optional $(CHANGES))
 
 test-rest: $(STAMP) ## the tests of test-full that `make test` leaves out
-	$(PYTEST) --tier=rest $(ARGS)
+	$(PYTEST) --tier=rest $(SKIPPED) $(ARGS)
 
 test-required: $(STAMP) judges ## the slow and outside tests that CI always runs: promises, core areas, releases, clients
-	$(call IN_TURNS,--tier=required,"-n 4 $(SHARING)")
+	$(call IN_TURNS,--tier=required)
+
+# Their limit is one of CPU seconds per worker, because CI runs them at the lowest priority.
+test-untimed: $(STAMP) ## the tests that SKIP_UNTIMED=1 leaves out of test-rest and test-required
+	ulimit -t 1800; \
+	$(BIN)/python -m pytest -n 2 --dist worksteal --timeout=0 --tier=rest --tier=required $(UNTIMED) $(ARGS)
 
 test-optional: $(STAMP) ## the other slow tests of the areas changed SINCE=commit; MINUTES=n sets a deadline
 	$(BIN)/python -m pytest -n 3 --dist worksteal --tier=optional $(CHANGES) \

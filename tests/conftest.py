@@ -21,6 +21,8 @@ from unittest import mock
 import pytest
 from hypothesis import HealthCheck, settings
 
+import pytest_lockstep
+from _lockstep_testing.venue import Venue
 from tests.clock import Clock
 from tests.effort import THOROUGH, often
 
@@ -75,6 +77,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         limit = item.get_closest_marker("timeout", usual)
         item.add_marker(pytest.mark.timeout(3 * limit.args[0], **limit.kwargs), append=False)
+
+
+def pytest_timeout_set_timer(item: pytest.Item) -> bool | None:
+    """`--timeout=0` also lifts the limits that tests set with a marker."""
+    return True if item.config.getoption("timeout") == 0 else None
 
 
 def pytest_collection_finish() -> None:
@@ -141,6 +148,12 @@ def small_heap() -> None:
     """Free what earlier files left and freeze the rest, so that no collection is long."""
     gc.collect()
     gc.freeze()
+
+
+@pytest.fixture(scope="module")
+def lockstep_process(pytestconfig: pytest.Config) -> Iterator[Venue]:
+    """The plugin's venue, for one file only. It would use CPU time through all later tests."""
+    yield from pytest_lockstep.lockstep_process.__wrapped__(pytestconfig)
 
 
 @pytest.fixture

@@ -205,6 +205,17 @@ def test_every_service_has_a_main_job():
 
 
 def test_ci_runs_every_tier():
-    stages = re.findall(r"^stage (\S+)", (ROOT / ".ci/run").read_text(), re.MULTILINE)
+    stages = re.findall(r"^ *stage (\S+)", (ROOT / ".ci/run").read_text(), re.MULTILINE)
 
-    assert {"test", "test-rest", "test-required", "test-optional"} <= set(stages)
+    assert {"test", "test-rest", "test-required", "test-untimed", "test-optional"} <= set(stages)
+
+
+def test_the_untimed_tests_set_no_deadline():
+    """CI runs them at the lowest priority, where they can stand still for minutes."""
+    ask = ["make", "--silent", "--eval=untimed: ; @echo $(UNTIMED)", "untimed"]
+    paths = [ROOT / name for name in subprocess.check_output(ask, cwd=ROOT, text=True).split()]
+    files = [file for path in paths for file in ([*path.rglob("test_*.py")] or [path])]
+    deadline = re.compile(r"timeout=|asyncio\.timeout|tests\.waiting|time\.sleep")
+
+    assert len(files) > 100
+    assert [file for file in files if deadline.search(file.read_text("utf-8"))] == []
