@@ -49,8 +49,10 @@ class PnlSeries:
         equity = capital + np.array(self.pnls)
         falls = 100 * (1 - equity / np.maximum.accumulate(equity))
         stops = np.searchsorted(np.array(self.times), until_ns, "right")
-        starts = np.minimum(np.append(0, stops[:-1]), stops - 1)
-        return np.asarray(np.maximum.reduceat(falls[: stops[-1]], starts))
+        previous_stops = np.append(0, stops[:-1])
+        starts = np.minimum(previous_stops, stops - 1)
+        deepest = np.maximum.reduceat(falls[: stops[-1]], starts)
+        return np.asarray(deepest)
 
     def sharpe(self, capital: float) -> tuple[float | None, str]:
         """The annual ratio and its period: of returns, or without a capital of changes of P&L."""

@@ -48,7 +48,10 @@ def where(block: Block, mask: Column) -> Block:
 
 def seen_at(block: Block) -> Column:
     """The arrival time, or the exchange's time where that is unknown."""
-    return np.asarray(np.where(block[ARRIVAL], block[ARRIVAL], block[TS]))
+    arrivals = block[ARRIVAL]
+    times = block[TS]
+    seen: Column = np.where(arrivals, arrivals, times)
+    return seen
 
 
 def from_messages(messages: Sequence[m.Message]) -> Block:

@@ -117,12 +117,15 @@ def _covered(block: Block, track: EventTrack, other: EventTrack) -> Column:
     if other.count(m.OPEN) and not (has_book(other) or other.count(*m.TRADES)):
         firsts, lasts = firsts[:1], lasts[-1:]  # a bar may be longer than a gap
     at = np.searchsorted(firsts, times, "right") - 1
-    within = (at >= 0) & (times <= lasts[at])
-    inner = within & (times < lasts[at])
+    ends = lasts[at]
+    within = (at >= 0) & (times <= ends)
+    inner = within & (times < ends)
     found = np.zeros(len(times), bool)
     if other.count(m.OPEN):  # one bar closes when the next opens
         is_open = block[b.KIND] == m.OPEN
-        found |= b.is_kind(block, m.BARS) & np.where(is_open, inner, within & (times > firsts[at]))
+        after_first = within & (times > firsts[at])
+        is_covered = np.where(is_open, inner, after_first)
+        found |= b.is_kind(block, m.BARS) & is_covered
     kinds = [*_BOOK * has_book(other), *m.TRADES * bool(other.count(*m.TRADES))]
     if other.layout != track.layout:
         found |= within & b.is_kind(block, kinds)

@@ -66,7 +66,9 @@ class DbnRecords:
         is_timed = (rows[TS] > 0) & (rows[TS] < arrivals) & (self._rtype not in _SAMPLED)
         if self._rtype != _STATUS:
             is_timed &= records["flags"] & (dbn.F_SNAPSHOT | dbn.F_BAD_TS_RECV) == 0
-        times = np.maximum(np.where(is_timed, rows[TS], arrivals), self._ts_ns)
+        stated = rows[TS]
+        times = np.where(is_timed, stated, arrivals)
+        times = np.maximum(times, self._ts_ns)
         rows[TS] = np.maximum.accumulate(times)
         self._ts_ns, self._arrived_ns = rows[TS, -1], arrivals[-1]
         if self._rtype == _STATUS:

@@ -41,7 +41,8 @@ class TableRows:
             if (np.diff(rows[TS], prepend=self._ts_ns) < 0).any():
                 falls = np.diff(rows[ARRIVAL], prepend=self._arrived_ns) < 0
                 cells.refuse(falls, "arrival", "goes back; sort the file by it")
-                rows[TS] = np.maximum.accumulate(np.maximum(rows[TS], self._ts_ns))
+                times = np.maximum(rows[TS], self._ts_ns)
+                rows[TS] = np.maximum.accumulate(times)
             self._ts_ns, self._arrived_ns = rows[TS, -1], rows[ARRIVAL, -1]
         ways = {"events": _events, "quotes": _quotes, "trades": _trades}
         ways |= {"levels": self._levels}

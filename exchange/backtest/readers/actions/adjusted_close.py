@@ -42,10 +42,15 @@ class AdjustedClose:
         if known.size and np.ptp(ratios[known]) > _FLOAT_NOISE:
             firsts, levels = _levels(ratios[known], errors[known])
             steps = np.diff(levels)
+            stepped = known[firsts[1:]]
             # A file that was saved earlier lacks the later actions, so the ratio falls after it.
-            is_seam = owners[known[firsts[1:]]] != owners[known[firsts[1:] - 1]]
-            is_jump = np.abs(steps - series.jumps[known[firsts[1:]]]) < np.abs(steps) / 4
-            self.steps[known[firsts[1:]]] = np.where(is_seam & (steps < 0) & ~is_jump, 0, steps)
+            is_seam = owners[stepped] != owners[known[firsts[1:] - 1]]
+            distances = steps - series.jumps[stepped]
+            tolerances = np.abs(steps) / 4
+            is_jump = np.abs(distances) < tolerances
+            is_from_seam = is_seam & (steps < 0) & ~is_jump
+            steps[is_from_seam] = 0
+            self.steps[stepped] = steps
 
 
 def _levels(ratios: Column, errors: Column) -> tuple[Column, Column]:

@@ -91,7 +91,9 @@ class ActionAdjuster:
     def _pay(self, times: Sequence[int] | Column, amounts: Sequence[float]) -> None:
         self._payments = b.blank(len(amounts))
         self._payments[b.TS], self._payments[b.KIND] = times, m.DIVIDEND
-        self._payments[b.PRICE] = np.rint(np.minimum(np.array(amounts) * m.ONE, PRICE_MAX))
+        prices = np.array(amounts) * m.ONE
+        prices = np.minimum(prices, PRICE_MAX)
+        self._payments[b.PRICE] = np.rint(prices)
 
     def pays(self, way: str) -> bool:
         """Whether there are dividend events."""

@@ -133,8 +133,10 @@ def month_lengths(local: Column, length_ns: int, *, is_end: bool) -> Column | No
 def spans(stamps: Column, lengths: Column, *, is_end: bool) -> tuple[Column, Column]:
     """The starts and ends. No bar reaches into another."""
     if is_end:
-        return np.maximum(stamps - lengths, np.append(NONE, stamps[:-1])), stamps
-    return stamps, np.minimum(stamps + lengths, np.append(stamps[1:], INT_MAX))
+        previous = np.append(NONE, stamps[:-1])
+        return np.maximum(stamps - lengths, previous), stamps
+    following = np.append(stamps[1:], INT_MAX)
+    return stamps, np.minimum(stamps + lengths, following)
 
 
 def _mostly(mask: Column) -> bool:
