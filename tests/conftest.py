@@ -125,6 +125,19 @@ def lease_clock() -> Iterator[Clock]:
 
 
 @pytest.fixture(autouse=True, scope="session")
+def own_port_range() -> None:
+    """Up to four workers draw from separate ranges, so none takes the port of a stopped node."""
+    from cli.local.ports import LINK_OFFSET, RANGE_VARIABLE, port_range
+
+    if (worker := os.environ.get("PYTEST_XDIST_WORKER")) and RANGE_VARIABLE not in os.environ:
+        ports = port_range()
+        share = len(ports) // 4
+        first = ports[int(worker.removeprefix("gw")) % 4 * share]
+        # A node also listens up to LINK_OFFSET above the port that it has drawn.
+        os.environ[RANGE_VARIABLE] = f"{first}-{first + share - LINK_OFFSET - 1}"
+
+
+@pytest.fixture(autouse=True, scope="session")
 def own_ports() -> Iterator[None]:
     """Services in this process listen on reserved ports, unless a test names an address.
 

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import os
+import re
 import secrets
 import socket
 from collections import deque
 
+from exchange.errors import OperatorFault
 from storage.platform import first_ephemeral_port
 
 LOOPBACK = "127.0.0.1"
@@ -15,6 +18,9 @@ LINK_OFFSET = 300
 PORT_ATTEMPTS = 100
 EPHEMERAL_FIRST = 32_768
 """Linux's default, for where it cannot be read."""
+
+RANGE_VARIABLE = "LOCKSTEP_FREE_PORTS"
+"""Limits the draw to FIRST-LAST. Nothing else keeps a stopped node's ports from another venue."""
 
 FREE_PORTS_FILE = "free-ports"
 """Marks a data directory that was laid out or restored with --port 0, which is then its default."""
@@ -43,16 +49,29 @@ def free_node_ports(count: int) -> list[int]:
 
 def free_ports(count: int) -> list[int]:
     """Different free ports, none of them handed out lately. Raises OSError if there are too few."""
-    low, high = PORT_MIN, _first_ephemeral_port()
+    ports = port_range()
     found: dict[int, None] = {}
     for _ in range(PORT_ATTEMPTS * count):
-        port = low + secrets.randbelow(high - low)
+        port = secrets.choice(ports)
         if port not in found and port not in _given and _reserve(port):
             found[port] = None
             _given.append(port)
         if len(found) == count:
             return list(found)
-    raise OSError(f"no {count} free ports between {low} and {high} on {LOOPBACK}")
+    raise OSError(f"no {count} free ports between {ports[0]} and {ports[-1]} on {LOOPBACK}")
+
+
+def port_range() -> range:
+    """The ports from which free ones are drawn. Raises OperatorFault for a bad variable."""
+    text = os.environ.get(RANGE_VARIABLE, "").strip()
+    if not text:
+        return range(PORT_MIN, _first_ephemeral_port())
+    found = re.fullmatch(r"([0-9]{1,5}) *- *([0-9]{1,5})", text)
+    if not found or not 0 < int(found[1]) <= int(found[2]) <= PORT_LAST:
+        raise OperatorFault(
+            f"{RANGE_VARIABLE} is {text!r}; give the first and the last port, such as 12000-16999"
+        )
+    return range(int(found[1]), int(found[2]) + 1)
 
 
 def can_bind(port: int) -> bool:

@@ -6,6 +6,8 @@ import os
 import subprocess
 from pathlib import Path
 
+from cli.local.ports import RANGE_VARIABLE
+
 
 class Shell:
     """Runs commands in a new folder, and keeps the variables that they export."""
@@ -17,6 +19,7 @@ class Shell:
             "PATH": f"{programs}:{os.environ['PATH']}",
             "HOME": str(folder),
             "EXCTL_TIMEOUT": "120",
+            RANGE_VARIABLE: os.environ.get(RANGE_VARIABLE, ""),
         }
 
     def run(self, command: str) -> tuple[int, str]:

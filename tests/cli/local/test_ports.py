@@ -6,7 +6,10 @@ import socket
 import subprocess
 import sys
 
-from cli.local.ports import free_node_ports, free_port, free_ports
+import pytest
+
+from cli.local.ports import free_node_ports, free_port, free_ports, port_range
+from exchange.errors import OperatorFault
 from exchange.services.runtime.access.listeners import RememberedPorts
 
 
@@ -34,3 +37,20 @@ def test_another_process_does_not_get_a_port_whose_server_has_yet_to_listen():
 
     assert not set(ours) & set(map(int, theirs))
     socket.create_server(("127.0.0.1", ours[0])).close()
+
+
+@pytest.mark.parametrize("form", ["{}-{}", " {} - {} "])
+def test_a_process_draws_only_from_its_range(monkeypatch, form):
+    wanted = port_range()[:500]
+    monkeypatch.setenv("LOCKSTEP_FREE_PORTS", form.format(wanted[0], wanted[-1]))
+
+    assert port_range() == wanted
+    assert set(free_ports(20)) < set(wanted)
+
+
+@pytest.mark.parametrize("text", ["13000", "14000-13000", "0-100", "60000-70000", "a-b"])
+def test_a_bad_range_is_refused_with_an_example(monkeypatch, text):
+    monkeypatch.setenv("LOCKSTEP_FREE_PORTS", text)
+
+    with pytest.raises(OperatorFault, match=f"LOCKSTEP_FREE_PORTS is '{text}'.* 12000-16999"):
+        free_port()
