@@ -120,10 +120,10 @@ test-rest: $(STAMP) ## the tests of test-full that `make test` leaves out
 test-required: $(STAMP) judges ## the slow and outside tests that CI always runs: promises, core areas, releases, clients
 	$(call IN_TURNS,--tier=required)
 
-# Their limit is one of CPU seconds per worker, because CI runs them at the lowest priority.
+# CI runs these at the lowest priority, so only the whole run has a time limit.
 test-untimed: $(STAMP) ## the tests that SKIP_UNTIMED=1 leaves out of test-rest and test-required
-	ulimit -t 1800; \
-	$(BIN)/python -m pytest -n 2 --dist worksteal --timeout=0 --tier=rest --tier=required $(UNTIMED) $(ARGS)
+	timeout --foreground --verbose 70m $(BIN)/python -m pytest -n 2 --dist worksteal \
+	  --timeout=0 -o faulthandler_timeout=1800 --tier=rest --tier=required $(UNTIMED) $(ARGS)
 
 test-optional: $(STAMP) ## the other slow tests of the areas changed SINCE=commit; MINUTES=n sets a deadline
 	$(BIN)/python -m pytest -n 3 --dist worksteal --tier=optional $(CHANGES) \

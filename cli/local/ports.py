@@ -20,7 +20,7 @@ EPHEMERAL_FIRST = 32_768
 """Linux's default, for where it cannot be read."""
 
 RANGE_VARIABLE = "LOCKSTEP_FREE_PORTS"
-"""Limits the draw to FIRST-LAST. Nothing else keeps a stopped node's ports from another venue."""
+"""Limits free ports to FIRST-LAST, so that another venue cannot take a stopped node's ports."""
 
 FREE_PORTS_FILE = "free-ports"
 """Marks a data directory that was laid out or restored with --port 0, which is then its default."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from pathlib import Path
 
 import pytest
@@ -69,7 +70,7 @@ def test_a_difference_is_found_and_made_short() -> None:
     run = run_course(4, FEW, mistaken)
     assert run.difference.startswith(("events", "batches"))
     assert run.commands < FEW
-    steps = shorten(run.steps, lambda some: bool(difference_of(some, mistaken)))
+    steps = shorten(run.steps, lambda some: bool(difference_of(some, mistaken)), math.inf)
     assert difference_of(steps, mistaken)
     assert difference_of(steps) == ""
     # An instrument, an open market and two orders that meet. Members stay for their ids.
