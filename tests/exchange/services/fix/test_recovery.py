@@ -14,6 +14,8 @@ import pytest
 
 from cli.local.ports import free_port
 from exchange.api.v1.fix_service_pb2 import GetFixLogRequest, ResetFixSessionRequest
+from exchange.client import AsyncClient, OverloadedError
+from exchange.client.errors import Fault
 from exchange.model.store.namespaces import SESSION_SCOPES
 from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.native.topics import FIX as NATIVE
@@ -92,6 +94,47 @@ async def test_orders_outlive_the_gateways_disk(tmp_path, edition):
         await fix.logout()
         await fix.logon()
         await fix.expect_nothing_more()
+
+
+def refuse_checkpoints(monkeypatch, times):
+    """Let the gateway's next writes of checkpoints fail."""
+    put_record, attempts = AsyncClient.put_record, count()
+
+    async def put(client, namespace, *arguments, **options):
+        if namespace == SESSION_SCOPES and next(attempts) < times:
+            raise OverloadedError(Fault("RESOURCE_EXHAUSTED", "QUEUE_FULL", "the queue is full"))
+        return await put_record(client, namespace, *arguments, **options)
+
+    monkeypatch.setattr(AsyncClient, "put_record", put)
+
+
+@pytest.mark.parametrize("is_first", [True, False])
+async def test_an_order_waits_for_a_checkpoint_that_has_failed(tmp_path, monkeypatch, is_first):
+    async with venue(tmp_path, "fix", edition="0.2") as v:
+        fix = await trader(v)
+        earlier = fix if not is_first else await trader(v, "OTHER")
+        await earlier.ask("35=D|55=ABC|54=1|40=2|38=10|44=99|11=earlier", "150=0")
+        await fix.logout()
+        refuse_checkpoints(monkeypatch, 2)
+        await (await fix.logon()).ask(BID + "a", "150=0")
+        await replace_disk(v, fix)
+        await sell(v, 3)
+        await (await fix.logon(reset=True)).expect(REPEATED)
+        if not is_first:
+            await fix.expect("97=Y|150=0|11=earlier")
+        await expect_each(fix, "97=Y|150=0|11=a", "97=Y|150=F|11=a|32=3")
+
+
+async def test_without_checkpoints_a_session_can_only_cancel(tmp_path, monkeypatch):
+    config = {"fix": {"order_age_max_s": 1}}
+    async with venue(tmp_path, "fix", edition="0.2", config=config) as v:
+        fix = await trader(v)
+        await fix.ask(BID + "a", "150=0")
+        await fix.logout()
+        refuse_checkpoints(monkeypatch, float("inf"))
+        await (await fix.logon()).ask("35=F|11=c|41=a|55=ABC|54=1", "150=4")
+        assert "not entered" in (await fix.ask(BID + "b", "150=8"))[58]
+        assert not await v.client("alice").list_orders(live_only=True)
 
 
 async def test_each_session_gets_only_its_own_reports(tmp_path):
@@ -327,7 +370,9 @@ async def test_orders_of_a_released_gateway(tmp_path, edition, is_upgraded_first
     async with venue(tmp_path, edition=edition, config={"data_dir": "rig"}) as v:
         fix = Trader(f"127.0.0.1:{port}", await v.api_key("alice"))
         async with gateway_process(tmp_path / "old", v.endpoint, port, python=python) as gateway:
-            await (await fix.logon()).ask(BID + "a", "150=0")
+            ack = await (await fix.logon()).ask(BID + "a", "150=0")
+            await sell(v, 2)
+            fill = await fix.expect("150=F")
             await fix.logout()
             gateway.terminate()
             await eventually(lambda: gateway.poll() is not None)
@@ -340,13 +385,13 @@ async def test_orders_of_a_released_gateway(tmp_path, edition, is_upgraded_first
         if edition == "0.5" or is_upgraded_first:
             await fix.expect(REPEATED)
             if not is_upgraded_first:
-                await fix.expect("97=Y|150=0|11=a")
-            await fix.expect("97=Y|150=F|11=a")
+                await expect_each(fix, f"97=Y|150=0|17={ack[17]}", f"97=Y|150=F|17={fill[17]}")
+            await fix.expect("97=Y|150=F|11=a|32=1")
             await sell(v, 1)
             await fix.expect("97=|150=F|11=a")
         else:
             before, orders = await expect_each(fix, MISSING, MISSING)
             assert "no report from before this logon" in before[58]
             assert "cancel them and enter them again" in orders[58]
-            await fix.ask("35=F|11=c|41=a|55=ABC|54=1", "150=4|14=1")
+            await fix.ask("35=F|11=c|41=a|55=ABC|54=1", "150=4|14=3")
         await fix.expect_nothing_more()

@@ -13,6 +13,7 @@ import msgspec
 
 from exchange.services.fix.application.checkpoints import Checkpoint
 from exchange.services.fix.application.execution_reports.recovery import SessionRecovery
+from exchange.services.fix.application.execution_reports.shared_feeds import RETRY_S
 from exchange.services.fix.application.peer import FixPeer
 from exchange.services.fix.application.translation.order_ids import OrderIdScheme
 from exchange.services.runtime import Shard
@@ -24,9 +25,10 @@ LOGOUT_STEP_EVENTS = 1000
 
 
 class CheckpointWriter:
-    """Writes the checkpoints of one FIX connection. A failed write is repeated in the next period.
+    """Writes the checkpoints of one FIX connection.
 
-    A session gets its first one before its first order, or at the logon if it is a drop copy.
+    A session gets its first one before its first order, or at the logon if it is a drop copy. That
+    write is retried until it succeeds. One that only moves the position waits for the next period.
     """
 
     def __init__(self, peer: FixPeer, naming: OrderIdScheme, recovery: SessionRecovery) -> None:
@@ -67,10 +69,17 @@ class CheckpointWriter:
                 await self._naming.register(shard, msgspec.json.encode(checkpoint))
                 self._written[shard] = checkpoint, 0
 
-    async def cover(self, shard: Shard) -> None:
-        """Make sure that the log ties a new order session's orders to this FIX session."""
-        await self._write(shard)
+    async def cover(self, shard: Shard) -> bool:
+        """Have the log tie new orders to this FIX session. Returns whether it does.
+
+        Until then no order may be entered: a gateway with a new disk would not know of it.
+        """
+        await self._start(shard)
+        is_written = await self._write(shard)
         self._is_wanted.set()  # Its orders may move to any shard.
+        return is_written or bool(
+            self._checkpoints.trace(shard) and not self._naming.may_lack_sources
+        )
 
     def on_logout(self) -> None:
         """Count the client's Logout as its receipt of what was reported a period ago, or before."""
@@ -84,7 +93,8 @@ class CheckpointWriter:
 
     async def _write_when_wanted(self, shard: Shard) -> None:
         await self._is_wanted.wait()
-        await self._write(shard)
+        while not await self._write(shard):  # noqa: ASYNC110 - nothing says when a write would pass
+            await asyncio.sleep(RETRY_S)
 
     async def _hear_from_client(self) -> None:
         peer = self._peer
@@ -107,7 +117,7 @@ class CheckpointWriter:
         """The checkpoint that is due. Its position moves on only by at least `step` events."""
         journal = self._peer.journal
         position = journal.position(shard.number)  # After a restore it is below the others.
-        seq = min(self._candidates[shard], position)
+        seq = min(self._candidates[shard] or position, position)
         last = self._last(shard)
         if last and (step is None or seq < last.seq + step or shard.fork_of(seq)):
             seq = min(last.seq, position)
@@ -120,8 +130,10 @@ class CheckpointWriter:
         async with self._locks[shard]:
             checkpoint = self._make(shard, step)
             version = self._checkpoints.version(shard)
-            if checkpoint == self._last(shard) or not checkpoint.seq:
+            if checkpoint == self._last(shard):
                 return True
+            if not checkpoint.seq:  # The session has yet to reach this shard.
+                return False
             is_written = await self._checkpoints.write(shard, checkpoint)
             if is_written:
                 self._written[shard] = checkpoint, version

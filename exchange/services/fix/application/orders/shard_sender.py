@@ -27,6 +27,8 @@ from exchange.services.runtime import Shard
 RequestAndCommand = tuple[FixMessage, AnyCommand]
 """A FIX request and a command made from it. A plain pair, because each order allocates one."""
 
+_CANCELS = frozenset("FqZ")
+
 
 class ShardOrderSender:
     """Sends one FIX session's order commands to one shard in order, and resends after a failover.
@@ -123,8 +125,8 @@ class ShardOrderSender:
         try:
             self._executions.own(carrier.logon)
             peer.journal.note_order_session(session_id, self._executions.order_sessions[session_id])
-            await self._executions.checkpoints.cover(self._shard)
             await self._requeue_unanswered(carrier.epoch)
+            await self._wait_for_checkpoint(carrier)
             self._must_check_all_ages = True
             self._carrier = carrier
             self.link_lane = carrier if carrier.is_on_link else None
@@ -140,6 +142,24 @@ class ShardOrderSender:
             carrier.leave()
         if not carrier.has_results:  # The next session may also end at once, so do not spin.
             await asyncio.sleep(RETRY_S / 10)
+
+    async def _wait_for_checkpoint(self, carrier: Carrier) -> None:
+        """Hold orders back until the log ties them to the session. Raises ClientError.
+
+        Meanwhile they may become stale. Cancels are sent whenever no order is waiting.
+        """
+
+        def send_cancels() -> None:
+            if all(post.tag[0][35] in _CANCELS for post in self._unsent):
+                carrier.flush()
+
+        while not await self._executions.checkpoints.cover(self._shard):
+            if carrier.failure:
+                raise carrier.failure
+            self._must_check_all_ages = True
+            self._reject_stale()
+            self._peer.connection.after_commit(send_cancels)
+            await asyncio.sleep(RETRY_S)
 
     def _log_interruption(self, error: ClientError) -> None:
         self._peer.journal.log("event", f"order entry interrupted: {error}")
