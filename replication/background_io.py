@@ -23,7 +23,7 @@ Step = Callable[[Callable[[int], Effects]], None]
 
 
 class BackgroundIo:
-    """Runs the replica's blocking journal reads and register calls on two background threads.
+    """Runs the replica's blocking journal reads and register calls on background threads.
 
     Args:
         replica: the state machine; called only through `step`.
@@ -47,6 +47,7 @@ class BackgroundIo:
         self._step = step
         self._fault = fault
         self._reader = ThreadPoolExecutor(1, "log-reader")
+        self._archive_reader = ThreadPoolExecutor(1, "archive-reader")  # may wait for S3
         self._asker = ThreadPoolExecutor(1, "register-caller")
         self._wanted: deque[tuple[ConsensusRegister, fx.CompareAndSet]] = deque(maxlen=1)
 
@@ -54,6 +55,7 @@ class BackgroundIo:
         """Cancel queued jobs and wait for running ones."""
         self._asker.shutdown(cancel_futures=True)
         self._reader.shutdown(cancel_futures=True)
+        self._archive_reader.shutdown(cancel_futures=True)
 
     def change(self, register: ConsensusRegister, effect: fx.CompareAndSet) -> None:
         """Queue a compare-and-set, replacing any that has not started.
@@ -70,6 +72,10 @@ class BackgroundIo:
     def read_chunk(self, effect: fx.ReadChunk) -> None:
         """Read a chunk of a snapshot for a peer."""
         self._reader.submit(self._guarded, lambda: self._read_chunk(effect))
+
+    def read_pruned_digests(self, effect: fx.ReadPrunedDigests) -> None:
+        """Read chain digests from the archive, for a comparison with a peer's log."""
+        self._archive_reader.submit(self._guarded, lambda: self._read_pruned_digests(effect))
 
     def _guarded(self, errand: Callable[[], None]) -> None:
         try:
@@ -120,3 +126,7 @@ class BackgroundIo:
     def _read_chunk(self, effect: fx.ReadChunk) -> None:
         data = self._snapshots.read_chunk(effect.log_index, effect.chunk)
         self._step(lambda now_ns: self._replica.on_chunk_read(now_ns, effect, data))
+
+    def _read_pruned_digests(self, effect: fx.ReadPrunedDigests) -> None:
+        digests = self._snapshots.pruned_digests(effect.first, effect.last)
+        self._step(lambda now_ns: self._replica.on_pruned_digests(now_ns, effect, digests))

@@ -150,6 +150,8 @@ class GuardedReplica(PublishedLog):
                 self._errands.read_entries(effect)
             case fx.ReadChunk():
                 self._errands.read_chunk(effect)
+            case fx.ReadPrunedDigests():
+                self._errands.read_pruned_digests(effect)
             case fx.MembershipChanged(value, what):
                 self.pause = self._replica.pause
                 self._hooks.membership(value, what)

@@ -104,7 +104,11 @@ def archive_segment(journal: LmdbJournal | MemoryJournal, directory: Path, befor
 
 
 def export_segment(
-    journal: LmdbJournal | MemoryJournal, directory: Path, first: int, before: int
+    journal: LmdbJournal | MemoryJournal,
+    directory: Path,
+    first: int,
+    before: int,
+    reason: str = REASON,
 ) -> int:
     """Write one segment that begins at `first` and read it back; return the index after it."""
     previous = digest = journal.chain_digest(first - 1)
@@ -116,13 +120,30 @@ def export_segment(
         size += len(entry)
         if size >= SEGMENT_BYTES:
             break
-    header = SegmentHeader(first, first + len(records) - 1, previous, REASON)
+    header = SegmentHeader(first, first + len(records) - 1, previous, reason)
     path = write_segment(directory, ARCHIVE, header, records, journal.cipher)
     records.clear()
     if read_segment(path, journal.cipher).last_chain_digest != digest:
         what = "it does not read as it was written"
         raise CorruptionError(str(path), "", "", what=what, action="Nothing was removed.")
     return header.last_index + 1
+
+
+def export_sound_entries(journal: LmdbJournal, directory: Path, before: int, reason: str) -> None:
+    """Write the entries below `before` to segments, without changing the log.
+
+    A damaged entry is left out. So is the next one, since a segment begins with the digest before
+    its first entry.
+
+    Raises:
+        CorruptionError: a segment cannot be read back.
+        DiskFaultError: a segment could not be written.
+    """
+    first = journal.first_index
+    for stop in [*filterfalse(journal.sound_record, range(first, before)), before]:
+        while first < stop:
+            first = export_segment(journal, directory, first, stop, reason)
+        first = stop + 2
 
 
 class ArchiveChild:

@@ -5,6 +5,7 @@ oldest, so that the chain digest which the node already has vouches for each seg
 a low-priority process beside a node:
 
     python -m storage.archive_copy find DIRECTORY MOST_BYTES URL ENDPOINT REGION    prints RANGE
+    python -m storage.archive_copy digests DIRECTORY FIRST LAST URL ENDPOINT REGION
     python -m storage.archive_copy export DIRECTORY RANGE      prints a segment, unencrypted
     python -m storage.archive_copy import DIRECTORY RANGE      stores the one on standard input
 """
@@ -13,8 +14,9 @@ from __future__ import annotations
 
 import sys
 import tempfile
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -43,6 +45,9 @@ from storage.segment import (
 INCOMING: Final = "incoming"
 """The file that is being written. It is no `.partial`, because the pruner deletes those."""
 
+type _ReadableSegment = tuple[int, int, Callable[[], Segment]]
+"""The first and last index of a segment, and a function that reads it."""
+
 
 class MissingRange(msgspec.Struct, frozen=True):
     """Entries that are in neither a node's log nor its archive. The range is inclusive.
@@ -63,17 +68,8 @@ def find_missing(
 
     Raises StorageError, OSError.
     """
-
-    def fetched(archive: RemoteArchive, segment: RemoteSegment) -> Segment:
-        with tempfile.TemporaryDirectory() as folder:
-            return read_segment(archive.fetch(segment, Path(folder)), journal.cipher)
-
     local = archived(directory)  # before S3 is listed, since segments move there
-    segments: list[tuple[int, int, Callable[[], Segment]]] = [
-        (low, high, partial(read_segment, path, journal.cipher)) for low, high, path in local
-    ]
-    if remote:
-        segments += [(*row[:2], partial(fetched, remote, row)) for row in remote.segments()]
+    segments = _local_segments(journal, local) + _remote_segments(journal, remote)
     last, read_following = journal.first_index - 1, None
     for low, high, read in sorted(segments, key=lambda segment: -segment[1]):
         if low <= last <= high:
@@ -88,6 +84,61 @@ def find_missing(
     if read_following:
         return MissingRange(first, last, read_following().previous_chain_digest)
     return MissingRange(first, last, journal.chain_digest(last))
+
+
+def read_digests(
+    journal: LmdbJournal, directory: Path, wanted: range, remote: RemoteArchive | None = None
+) -> list[bytes]:
+    """The chain digests of some entries, from the log, the archive or else S3.
+
+    It returns none if one is missing, or if segments of two histories disagree about it.
+
+    Raises StorageError, OSError.
+    """
+    found: defaultdict[int, set[bytes]] = defaultdict(set)
+
+    def add(segments: list[_ReadableSegment]) -> None:
+        for low, high, read in segments:
+            if low - 1 < wanted.stop and high >= wanted.start:
+                with suppress(FileNotFoundError):  # moved to S3 meanwhile
+                    for index, digest in _digests_in(read()):
+                        if index in wanted:
+                            found[index].add(digest)
+
+    for index in wanted:
+        if record := journal.sound_record(index):
+            found[index].add(record.digest)
+    add(_local_segments(journal, archived(directory)))
+    if len(found) < len(wanted):
+        add(_remote_segments(journal, remote))
+    if any(len(found[index]) != 1 for index in wanted):
+        return []
+    return [found[index].pop() for index in wanted]
+
+
+def _digests_in(segment: Segment) -> Iterator[tuple[int, bytes]]:
+    digest = segment.previous_chain_digest
+    yield segment.first_index - 1, digest
+    for index, entry in segment.entries:
+        digest = next_chain_digest(digest, entry)
+        yield index, digest
+
+
+def _local_segments(
+    journal: LmdbJournal, files: list[tuple[int, int, Path]]
+) -> list[_ReadableSegment]:
+    return [(low, high, partial(read_segment, path, journal.cipher)) for low, high, path in files]
+
+
+def _remote_segments(journal: LmdbJournal, remote: RemoteArchive | None) -> list[_ReadableSegment]:
+    if remote is None:
+        return []
+
+    def fetch(segment: RemoteSegment) -> Segment:
+        with tempfile.TemporaryDirectory() as folder:
+            return read_segment(remote.fetch(segment, Path(folder)), journal.cipher)
+
+    return [(row.first_index, row.last_index, partial(fetch, row)) for row in remote.segments()]
 
 
 def export_copy(journal: LmdbJournal, directory: Path, wanted: MissingRange) -> bytes:
@@ -146,11 +197,19 @@ def import_copy(
     flush_segment(path)
 
 
+def _remote_at(location: Sequence[str]) -> RemoteArchive | None:
+    return RemoteArchive(*location) if location[0] else None
+
+
 def _step(action: str, journal: LmdbJournal, directory: Path, arguments: Sequence[str]) -> bytes:
     if action == "find":
         most_bytes, *location = arguments
-        remote = RemoteArchive(*location) if location[0] else None
-        return msgspec.json.encode(find_missing(journal, directory, int(most_bytes), remote))
+        missing = find_missing(journal, directory, int(most_bytes), _remote_at(location))
+        return msgspec.json.encode(missing)
+    if action == "digests":
+        first, last, *location = arguments
+        indexes = range(int(first), int(last) + 1)
+        return msgspec.json.encode(read_digests(journal, directory, indexes, _remote_at(location)))
     wanted = msgspec.json.decode(arguments[0], type=MissingRange)
     if action == "export":
         return export_copy(journal, directory, wanted)

@@ -7,7 +7,7 @@ Checks the directory's identity, locks it and opens its stores.
     DIR/log/           LMDB environment: databases log, meta; commit-mark, wal, wal-sectors
     DIR/index/         LMDB environment: databases snapshots, snapshot_chunks, events,
                        event_index; commit-mark
-    DIR/quarantine/    removed tails of the log (storage.segment)
+    DIR/quarantine/    entries removed from the log (storage.segment)
     DIR/archive/       old parts of the log (storage.archive); made when there is one
     DIR/keyring        wrapped data keys, if it is encrypted (storage.encryption)
     DIR/ballast        space reserved for starting on a full disk (storage.disk_room)

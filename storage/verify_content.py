@@ -41,7 +41,7 @@ from storage.log_table import read_base
 from storage.marker import MARKER_FILE, read_marker
 from storage.pages import DATA_FILE, structure_faults, way_out
 from storage.presence import glob
-from storage.segment import QUARANTINE, read_segment
+from storage.segment import ARCHIVE, QUARANTINE, read_segment
 from storage.snapshots import LmdbSnapshotStore, orphan_chunk_indexes
 from storage.tail_doubt import check_no_loss
 from storage.verify_log import check_log, check_reach
@@ -283,7 +283,7 @@ def _check_index(env: LmdbEnv, findings: Findings) -> None:
 
 
 def _check_quarantine(directory: Path, findings: Findings) -> None:
-    files = sorted(glob(directory, f"*{QUARANTINE}"))
+    files = sorted([*glob(directory, f"*{QUARANTINE}"), *glob(directory, f"*{ARCHIVE}")])
     for file in files:
         try:
             read_segment(file)

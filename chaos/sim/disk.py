@@ -65,6 +65,7 @@ class SimDisk:
         self.base_digest = GENESIS_DIGEST
         self.records: list[bytes] = []
         self.digests: list[bytes] = []
+        self.archived_digests: dict[int, bytes] = {}
         self.facts = DurableMetadata()
         self.snapshot: StoredSnapshot | None = None
         self.doubt: TailDoubt | None = None
@@ -156,6 +157,8 @@ class SimDisk:
         """Drop the records below `before`; inside of an operation."""
         kept = before - self.base_index - 1
         if kept > 0:
+            for index in range(self.base_index, before):
+                self.archived_digests[index] = self.chain_digest(index)
             self.base_digest = self.chain_digest(before - 1)
             self.base_index = before - 1
             del self.records[:kept], self.digests[:kept]

@@ -36,6 +36,7 @@ COMMIT_NOTE_NS = 1_000 * MS
 BUGGIFY_PERCENT = {"small append": 20, "hasty takeover": 0.3, "hasty shrink": 0.3}
 """How often the replica is told to do the rarer of two allowed things; no time protects a log."""
 CHUNK_BYTES = 2_000
+ARCHIVE_READ_MS_MAX = 600
 READ_ENTRIES_MAX = 20
 DIGEST_EVERY = 10
 
@@ -349,6 +350,8 @@ class SimNode:
                 self._network.break_pair(self.name, effect.peer)
             case e.ReadEntries() | e.ReadChunk():
                 self._read(effect)
+            case e.ReadPrunedDigests():
+                self._read_archive(effect)
             case e.StoreChunk():
                 if effect.chunk == 0:
                     self._chunks.clear()
@@ -502,6 +505,20 @@ class SimNode:
             self.end(power=False, why="met a damaged record")
             return
         self._input(self.replica.on_entries_read(now, effect, entries))
+
+    def _read_archive(self, effect: e.ReadPrunedDigests) -> None:
+        boot = self.boot
+        archived = self.disk.archived_digests
+        indexes = range(effect.first, effect.last + 1)
+        digests = [archived[index] for index in indexes if index in archived]
+        if len(digests) < len(indexes):
+            digests = []
+
+        def report() -> None:
+            if self._still(boot, report):
+                self._input(self.replica.on_pruned_digests(self.now(), effect, digests))
+
+        self._world.after(self._world.between(1, ARCHIVE_READ_MS_MAX) * MS, report)
 
     def _draft(self) -> None:
         while draft := self.next_draft(self.replica.last_index):

@@ -140,6 +140,17 @@ class ReadChunk(Effect, frozen=True):
     chunk: int
 
 
+class ReadPrunedDigests(Effect, frozen=True):
+    """Replication effect: read the chain digests of the pruned entries `first` to `last`.
+
+    The shell reports `on_pruned_digests` with all of them, or with none if its archive lacks one.
+    """
+
+    peer: str
+    first: int
+    last: int
+
+
 class StoreChunk(Effect, frozen=True):
     """Replication effect: store a received snapshot chunk. Chunk 0 starts a new snapshot."""
 
@@ -152,8 +163,8 @@ class InstallSnapshot(Effect, frozen=True):
     """Replication effect: replace a follower's log and state by the downloaded snapshot.
 
     It is a barrier. The log restarts after (`log_index`, `chain_digest`), and its entries above
-    `common` are quarantined. The shell reports `on_installed`, or `on_install_failed` if the
-    snapshot does not verify.
+    `common` are quarantined, which for -1 is all. The shell reports `on_installed`, or
+    `on_install_failed` if the snapshot does not verify.
     """
 
     log_index: int

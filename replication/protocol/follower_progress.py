@@ -28,7 +28,7 @@ class Stage(IntEnum):
     WAITING = 1
     """The follower has promised a higher epoch, or has sent no Hello."""
     PROBING = 2
-    """The primary is searching for the common prefix."""
+    """The primary is searching for the common prefix, or reading pruned digests for that."""
     SNAPSHOT = 3
     """The follower is downloading a snapshot."""
     SYNCING = 4
@@ -48,6 +48,7 @@ class FollowerProgress:
         self.stage = Stage.WAITING
         self.sync_id = 0
         self.search: PrefixSearch | None = None
+        self.offered_common = -1  # `SnapshotOffer.common` of the last offer
         self.next_index = 0  # next entry to send
         self.match = 0  # newest entry that it has flushed with the same digest as ours
         self.heard_ns = now_ns  # last acknowledgement in this epoch

@@ -24,6 +24,7 @@ from replication.protocol.messages import (
     Sync,
 )
 from replication.protocol.node_state import NodeState
+from replication.protocol.pruned_digests import PrunedDigests
 from storage.format import next_chain_digest
 
 APPEND_BYTES: Final = 1024 * 1024
@@ -70,6 +71,7 @@ class LogStream:
         self._state = state
         self._limit = limit
         self._last_sync_id = 0
+        self.pruned = PrunedDigests(state)
         self.snapshot: SnapshotDescriptor | None = None
         self.snapshot_gap = SNAPSHOT_GAP_ENTRIES
 
@@ -79,10 +81,14 @@ class LogStream:
         tail = state.tail
         peer.hello = hello
         peer.match = 0
-        if tail.digest(hello.last_index) == hello.last_digest:
+        is_prefix = tail.digest(hello.last_index) == hello.last_digest
+        if not (is_prefix or self.pruned.prepare(peer)):
+            peer.begin(Stage.PROBING, 0, state.now_ns)
+            return
+        if is_prefix or self.pruned.digest(peer, hello.last_index) == hello.last_digest:
             self._sync_at(peer, hello.last_index)
             return
-        low = max(tail.base_index, hello.base_index)
+        low = max(self.pruned.first_index(peer), hello.base_index)
         high = min(tail.last_index, hello.last_index)
         if low > high:  # One log begins after the other ends.
             self._offer_snapshot(peer, _NO_COMMON_PREFIX)
@@ -97,7 +103,7 @@ class LogStream:
         search = peer.search
         if peer.stage is not Stage.PROBING or search is None or reply.index != search.asked:
             return
-        own_digest = state.tail.digest(reply.index)
+        own_digest = self.pruned.digest(peer, reply.index)
         if not (own_digest and reply.digest):
             return  # A pruned entry is not a mismatch. The search restarts after its timeout.
         peer.asked_ns = state.now_ns
@@ -189,7 +195,7 @@ class LogStream:
         peer.asked_ns = self._state.now_ns
         is_snapshot_gone = peer.count_pull(pull)
         if is_snapshot_gone:
-            self._offer_snapshot(peer, _NO_COMMON_PREFIX)
+            self._offer_snapshot(peer, peer.offered_common)
             return
         self._state.out.append(ReadChunk(peer.name, peer.link, pull.log_index, pull.chunk))
 
@@ -203,7 +209,7 @@ class LogStream:
             state.alarm(alarm_name, "")
             state.send(peer.name, SnapshotChunk(peer.sync_id, read.log_index, read.chunk, data))
         elif self.snapshot is not None and self.snapshot.log_index > read.log_index:
-            self._offer_snapshot(peer, _NO_COMMON_PREFIX)
+            self._offer_snapshot(peer, peer.offered_common)
         else:  # The follower keeps asking, and is offered the next snapshot that is taken.
             problem = f"chunk {read.chunk} of the snapshot at {read.log_index} is gone"
             state.alarm(alarm_name, f"{peer.name} needs a snapshot: {problem}, and none is newer")
@@ -253,6 +259,7 @@ class LogStream:
         snapshot = self.snapshot
         self._last_sync_id += 1
         peer.begin(Stage.SNAPSHOT, self._last_sync_id, state.now_ns)
+        peer.offered_common = common
         if snapshot is None or snapshot.log_index < state.tail.base_index:
             alarm_name = f"NO_SNAPSHOT_FOR_{peer.name}"
             state.alarm(alarm_name, f"{peer.name} needs a snapshot and this node has none to give")

@@ -18,7 +18,7 @@ from __future__ import annotations
 from typing import Final
 
 from replication.identity import ARBITER
-from replication.protocol.effects import Committed
+from replication.protocol.effects import Committed, ReadPrunedDigests
 from replication.protocol.follower_progress import FollowerProgress, Stage
 from replication.protocol.hand_over import HandOverPolicy
 from replication.protocol.handshake import build_hello
@@ -241,6 +241,14 @@ class Primary:
         if name in self.peers:
             self.stream.on_probe_reply(self.peers[name], reply)
             check_history(self._state, self.peers[name])
+
+    def on_pruned_digests(self, read: ReadPrunedDigests, digests: list[bytes]) -> None:
+        """Continue the search for the common prefix with what the archive has given."""
+        self.stream.pruned.on_read(read, digests)
+        peer = self.peers.get(read.peer)
+        if peer is not None and peer.stage is Stage.PROBING and peer.search is None:
+            self.stream.begin(peer, peer.hello)
+            check_history(self._state, peer)
 
     def on_pull(self, name: str, pull: SnapshotPull) -> None:
         """Serve a follower's request for a snapshot chunk."""

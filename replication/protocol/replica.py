@@ -21,7 +21,13 @@ from replication.protocol import history_rank
 from replication.protocol import messages as m
 from replication.protocol.digest_comparison import DIGEST_EVERY, DigestComparer
 from replication.protocol.disaster_recovery import LossBound, loss_bound, promote, why_not_promoted
-from replication.protocol.effects import Effect, ReadChunk, ReadEntries, RoleChanged
+from replication.protocol.effects import (
+    Effect,
+    ReadChunk,
+    ReadEntries,
+    ReadPrunedDigests,
+    RoleChanged,
+)
 from replication.protocol.handshake import GENERATION_OLD
 from replication.protocol.health import HealthReadings
 from replication.protocol.lateness import SLOW_NS
@@ -364,6 +370,15 @@ class Replica:
             progress = self._roles.primary.peers.get(read.peer)
             if progress is not None and progress.link == read.link:
                 self._roles.primary.stream.on_chunk_read(progress, read, data)
+        return self._finish_input()
+
+    def on_pruned_digests(
+        self, now_ns: int, read: ReadPrunedDigests, digests: list[bytes]
+    ) -> list[Effect]:
+        """Handle the result of ReadPrunedDigests: all of them, or none."""
+        self._begin_input_under_grant(now_ns)
+        if self._roles.primary is not None:
+            self._roles.primary.on_pruned_digests(read, digests)
         return self._finish_input()
 
     def on_snapshot(self, now_ns: int, snapshot: SnapshotDescriptor) -> list[Effect]:

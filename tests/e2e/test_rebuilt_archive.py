@@ -157,6 +157,74 @@ async def test_entries_that_no_node_has_raise_no_alarm(tmp_path):
         assert last == node.replicator.first_index - 1
 
 
+async def test_a_node_that_was_away_beyond_retention_keeps_only_what_nobody_can_compare(tmp_path):
+    async with old_venue(tmp_path) as cluster:
+        await grow_old(cluster)
+        directory = Path(cluster.data("n3").config.data_dir)
+        for first_order, has_archive in (100, True), (200, False):
+            await trade(await cluster.primary(), first_order - 2, 2)
+            await cluster.level(*NAMES)
+            last_index = cluster.data("n3").replicator.committed_index
+            await cluster.stop("n3")
+            await prune_past(cluster, last_index, first_order)
+            for name in [] if has_archive else ["n1", "n2"]:
+                shutil.rmtree(Path(cluster.data(name).config.data_dir, "archive"))
+            await cluster.start("n3")
+            await cluster.in_sync(*NAMES)
+            assert cluster.data("n3").replicator.first_index > last_index
+            assert bool(archived(directory / "quarantine")) != has_archive
+    assert verify(directory).ok
+
+
+async def prune_past(cluster, index, first_order):
+    """Trade without n3, until the others have pruned an entry."""
+    others = "n1", "n2"
+    await cluster.in_sync(*others)
+    for first in first_order, first_order + 20:
+        await trade(await cluster.primary(), first, 20)
+        await cluster.level(*others)
+        for name in others:
+            await cluster.data(name).core.create_snapshot()
+    await cluster.until(
+        lambda: all(cluster.data(name).replicator.first_index > index + 5 for name in others),
+        "pruned logs",
+    )
+
+
+async def test_the_only_whole_copy_is_kept_although_the_others_have_pruned_past_it(tmp_path):
+    async with old_venue(tmp_path) as cluster:
+        await cluster.in_sync(*NAMES)
+        await trade_in_stock(cluster)
+        directories = {name: Path(cluster.data(name).config.data_dir) for name in NAMES}
+        for name in NAMES:
+            await cluster.stop(name)
+        for name in "n1", "n2":
+            shutil.copytree(directories[name], tmp_path / f"disk-snapshot-{name}")
+        await cluster.start()
+        await cluster.in_sync(*NAMES)
+        await trade(await cluster.primary(), 0, 10)
+        await cluster.level(*NAMES)
+        acknowledged = cluster.data("n3").replicator.committed_index
+        for name in NAMES:
+            await cluster.stop(name)
+        for name in "n1", "n2":
+            shutil.rmtree(directories[name])
+            (tmp_path / f"disk-snapshot-{name}").rename(directories[name])
+        await cluster.start("n1", "n2")
+        await prune_past(cluster, acknowledged, 100)
+
+        await cluster.start("n3")
+        await cluster.until_fault("n3", "Keep this data directory")
+        await cluster.stop("n3")
+        cluster.faults["n3"].clear()
+        alarms = (await cluster.primary()).core.alarms
+        await eventually(lambda: alarms.text_of("LONGER_HISTORY_n3"))
+    with DataDirectory.open(
+        directories["n3"], create=False, key=str(tmp_path / "master.key")
+    ) as data:
+        assert (data.journal.first_index, data.journal.last_index >= acknowledged) == (1, True)
+
+
 async def test_a_node_waits_for_the_upgrade_of_its_peers_and_goes_on_after_a_kill(tmp_path):
     tables = {"snapshots": {"keep": 1}, "retention": {"bytes": 1}}
     async with processes.traded(tmp_path, tables, serve=released_serve("0.4.0")) as cluster:

@@ -33,6 +33,7 @@ class Node:
         self.incarnation = incarnation
         self.began_generation = False
         self.journal = MemoryJournal()
+        self.archived_digests: dict[int, bytes] | None = {}  # None = the archive never answers
         self.promised = 0
         self.stored_committed = 0
         self.doubt = None
@@ -154,6 +155,12 @@ class Node:
                 case e.ReadChunk():
                     chunk = None if self.lost_chunks else b"chunk"
                     self.perform(self.replica.on_chunk_read(self.lab.now, effect, chunk))
+                case e.ReadPrunedDigests() if self.archived_digests is not None:
+                    digests = [
+                        *map(self.archived_digests.get, range(effect.first, effect.last + 1))
+                    ]
+                    found = digests if all(digests) else []
+                    self.perform(self.replica.on_pruned_digests(self.lab.now, effect, found))
                 case e.ClearDoubt():
                     self.doubt = None
                 case e.HoldSequencing():
@@ -168,10 +175,16 @@ class Node:
                 case _:
                     pass
 
+    def prune(self, before: int) -> None:
+        """Move the entries below `before` to the archive."""
+        for index in range(self.journal.first_index, before):
+            self.archived_digests[index] = self.journal.chain_digest(index)
+        self.journal.delete_prefix(before)
+
     def offer_snapshot(self, log_index: int, chunks: int = 3) -> None:
         """Have a snapshot to give, and drop the log before it."""
         digest = self.journal.chain_digest(log_index)
-        self.journal.delete_prefix(log_index + 1)
+        self.prune(log_index + 1)
         facts = SnapshotDescriptor(log_index, digest, chunks, b"manifest")
         self.perform(self.replica.on_snapshot(self.lab.now, facts))
 

@@ -89,7 +89,7 @@ def test_a_new_node_is_joining_without_a_lease(shell):
     assert (log.view.role, log.view.primary, log.committed_index) == ("joining", "", 5)
     assert (log.may_serve, log.lease_s, log.age_ns, log.is_granted) == (False, 0, 0, False)
     assert (log.is_cut_off, log.is_held, log.is_read) == (False, False, False)
-    assert shell.pool.sizes == [1, 1]  # each kind of job stays in order
+    assert shell.pool.sizes == [1, 1, 1]  # each kind of job stays in order
 
 
 def test_a_primary_is_published_after_the_queued_writes_unless_it_is_deposed_first(shell):
@@ -286,7 +286,7 @@ def test_stopping_ends_every_part_once(shell):
     shell.log.stop()
     shell.log.stop()
     assert (shell.links.stop.call_count, shell.writer.stop.call_count) == (1, 1)
-    assert shell.pool.shutdowns == [True, True]
+    assert shell.pool.shutdowns == [True, True, True]
 
 
 @pytest.mark.parametrize(

@@ -8,12 +8,13 @@ from contextlib import ExitStack
 import pytest
 
 from storage import archive_copy
-from storage.archive import ArchiveError, archive_log, archived, expire, scan_all
-from storage.archive_copy import INCOMING, export_copy, find_missing, import_copy
+from storage.archive import ArchiveError, archive_log, archived, expire, export_segment, scan_all
+from storage.archive_copy import INCOMING, export_copy, find_missing, import_copy, read_digests
 from storage.data_directory import DataDirectory
 from storage.encryption.files import is_encrypted
 from storage.encryption.master_key import master_key
 from storage.errors import CorruptionError
+from storage.memory import MemoryJournal
 
 ENTRIES = [(index, b"entry %02d" % index) for index in range(1, 41)]
 FORKED = [*ENTRIES[:20], *((index, b"lost") for index in range(21, 41))]
@@ -105,3 +106,22 @@ def test_nothing_is_copied_that_the_size_limit_would_delete(node, monkeypatch):
     assert everything(data) == kept != ENTRIES
     fill(data, whole, 3 * limit)
     assert everything(data) == ENTRIES
+
+
+@pytest.mark.parametrize("wanted", [range(1, 2), range(8, 13), range(10, 11), range(28, 41)])
+def test_digests_are_read_across_segments_and_the_log(node, wanted):
+    whole = node("whole").journal
+    data = node("pruned", cuts=(11, 31))
+    digests = read_digests(data.journal, data.archive_path, wanted)
+    assert digests == [*map(whole.chain_digest, wanted)]
+
+
+def test_digests_that_are_missing_or_of_two_histories_are_not_guessed(node):
+    data = node("pruned", cuts=(11, 31))
+    expire(data.archive_path, archived(data.archive_path)[-1][2].stat().st_size, 31)
+    assert read_digests(data.journal, data.archive_path, range(9, 12)) == []
+    other = MemoryJournal()
+    other.append(FORKED)
+    export_segment(other, data.archive_path, 15, 26)
+    assert read_digests(data.journal, data.archive_path, range(20, 21)) != []
+    assert read_digests(data.journal, data.archive_path, range(20, 22)) == []

@@ -163,7 +163,7 @@ class MakerObligation(_message.Message):
     def __init__(self, member: _Optional[str] = ..., symbol: _Optional[str] = ..., max_spread_bp: _Optional[float] = ..., min_qty: _Optional[str] = ..., min_presence: _Optional[float] = ..., samples: _Optional[int] = ..., presence: _Optional[float] = ..., two_sided: _Optional[float] = ..., spread_bp: _Optional[float] = ..., qty: _Optional[str] = ..., met: _Optional[bool] = ...) -> None: ...
 
 class SubmitParentRequest(_message.Message):
-    __slots__ = ("request_id", "symbol", "side", "qty", "strategy", "limit", "duration", "interval", "participation", "urgency", "display_qty", "variance", "account", "passive", "time_in_force", "source")
+    __slots__ = ("request_id", "symbol", "side", "qty", "strategy", "limit", "duration", "interval", "participation", "urgency", "display_qty", "variance", "account", "passive", "time_in_force", "source", "retry_only")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     SYMBOL_FIELD_NUMBER: _ClassVar[int]
     SIDE_FIELD_NUMBER: _ClassVar[int]
@@ -180,6 +180,7 @@ class SubmitParentRequest(_message.Message):
     PASSIVE_FIELD_NUMBER: _ClassVar[int]
     TIME_IN_FORCE_FIELD_NUMBER: _ClassVar[int]
     SOURCE_FIELD_NUMBER: _ClassVar[int]
+    RETRY_ONLY_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     symbol: str
     side: str
@@ -196,7 +197,8 @@ class SubmitParentRequest(_message.Message):
     passive: str
     time_in_force: str
     source: str
-    def __init__(self, request_id: _Optional[str] = ..., symbol: _Optional[str] = ..., side: _Optional[str] = ..., qty: _Optional[str] = ..., strategy: _Optional[str] = ..., limit: _Optional[str] = ..., duration: _Optional[str] = ..., interval: _Optional[str] = ..., participation: _Optional[str] = ..., urgency: _Optional[str] = ..., display_qty: _Optional[str] = ..., variance: _Optional[str] = ..., account: _Optional[str] = ..., passive: _Optional[str] = ..., time_in_force: _Optional[str] = ..., source: _Optional[str] = ...) -> None: ...
+    retry_only: bool
+    def __init__(self, request_id: _Optional[str] = ..., symbol: _Optional[str] = ..., side: _Optional[str] = ..., qty: _Optional[str] = ..., strategy: _Optional[str] = ..., limit: _Optional[str] = ..., duration: _Optional[str] = ..., interval: _Optional[str] = ..., participation: _Optional[str] = ..., urgency: _Optional[str] = ..., display_qty: _Optional[str] = ..., variance: _Optional[str] = ..., account: _Optional[str] = ..., passive: _Optional[str] = ..., time_in_force: _Optional[str] = ..., source: _Optional[str] = ..., retry_only: _Optional[bool] = ...) -> None: ...
 
 class SubmitParentResponse(_message.Message):
     __slots__ = ("parent", "poss_dup")

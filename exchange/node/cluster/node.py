@@ -112,6 +112,7 @@ class ClusterNode:
         self._register: ConsensusRegister | None = None
         self._register_links: Links | None = None
         self._replicator: Replicator | None = None
+        self._snapshots: SnapshotExchange | None = None
         self._host: MarketHost | None = None
         self._depositions: DepositionFinder | None = None
         self._turning = asyncio.Lock()
@@ -229,6 +230,8 @@ class ClusterNode:
                 await self._host.close()
         if self._depositions is not None:
             await self._depositions.close()
+        if self._snapshots is not None:
+            self._snapshots.close()
         if self._replicator is not None:
             await asyncio.to_thread(self._replicator.stop)
         if self._register is not None:
@@ -373,13 +376,14 @@ class ClusterNode:
             doubt=read_doubt(data.meta),
         )
         self._endpoint_links = self.links_endpoint.links(LOG_PURPOSE, self._log_peers())
+        self._snapshots = SnapshotExchange(data, self.config.retention)
         lendable = GrantResources(data.journal, self._endpoint_links.wire, self._new_loop)
         return Replicator(
             replica,
             data.journal,
             self._endpoint_links,
             register,
-            SnapshotExchange(data),
+            self._snapshots,
             hooks=ReplicationHooks(
                 promise=partial(self._promise, facts),
                 cut=self._cut,

@@ -8,7 +8,12 @@ from __future__ import annotations
 
 import logging
 
+import msgspec
+
+from exchange.config.node_config import RetentionConfig
+from exchange.node.data.retention import remote_location
 from replication.protocol.log_stream import SnapshotDescriptor
+from storage.archive import ArchiveChild, ArchiveError, export_sound_entries
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError, EntryNotFoundError
 from storage.snapshot_layout import decode_manifest, encode_manifest
@@ -22,8 +27,14 @@ class SnapshotExchange:
     It implements `replication.snapshot_port.SnapshotPort`.
     """
 
-    def __init__(self, data: DataDirectory) -> None:
+    def __init__(self, data: DataDirectory, retention: RetentionConfig | None = None) -> None:
         self._data = data
+        self._retention = retention or RetentionConfig()
+        self._archive = ArchiveChild(data.path, data.note_page_damage)
+
+    def close(self) -> None:
+        """End a read of the archive that is under way."""
+        self._archive.stop()
 
     def newest(self) -> SnapshotDescriptor | None:
         """The newest snapshot whose bytes are sound."""
@@ -43,6 +54,17 @@ class SnapshotExchange:
         except EntryNotFoundError, CorruptionError:
             return b""
 
+    def pruned_digests(self, first: int, last: int) -> list[bytes]:
+        """The chain digests of the entries `first` to `last`; none if the archive lacks one."""
+        location = remote_location(self._retention, self._data)
+        arguments = str(self._data.path), str(first), str(last), *location
+        try:
+            output = self._archive.run("storage.archive_copy", "digests", *arguments)
+        except (ArchiveError, OSError) as error:
+            log.warning("cannot compare a peer's entry %d with the archive: %s", first, error)
+            return []
+        return msgspec.json.decode(output, type=list[bytes])
+
     def store_chunk(self, log_index: int, chunk: int, data: bytes) -> None:
         self._data.snapshots.put_chunk(log_index, chunk, data)
 
@@ -56,12 +78,30 @@ class SnapshotExchange:
             data.snapshots.adopt(manifest)
         except (ValueError, CorruptionError) as error:
             return str(error)
-        # Committed entries are in every log, also where the primary has dropped its own of them and
-        # could not compare: they are in the snapshot.
         first_foreign = max(common + 1, journal.committed_index + 1, journal.first_index)
+        if common < 0 and first_foreign > journal.first_index:
+            self._keep_committed(first_foreign, log_index)
         if first_foreign <= journal.last_index:
             reason = f"not in the log of the primary, whose snapshot at {log_index} replaces it"
             journal.truncate_suffix(first_foreign, data.quarantine_path, reason)
         journal.begin_after(log_index, chain_digest)
         log.warning("took over a snapshot of entry %d: the log begins there", log_index)
         return ""
+
+    def _keep_committed(self, before: int, log_index: int) -> None:
+        """Copy the entries below `before`, which the primary could not compare, to quarantine.
+
+        They are in the snapshot unless the other nodes have gone back in time. Then this is their
+        only copy. If the disk has no room for it, the node stops with its log unchanged.
+        """
+        data = self._data
+        reason = f"could not be compared with the primary's snapshot at {log_index}"
+        export_sound_entries(data.journal, data.quarantine_path, before, reason)
+        log.warning(
+            "entries %d to %d are in %s: they %s. Delete those files unless the other nodes were "
+            "started from disk snapshots or old copies",
+            data.journal.first_index,
+            before - 1,
+            data.quarantine_path,
+            reason,
+        )

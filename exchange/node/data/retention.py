@@ -108,6 +108,12 @@ def damaged_before(data: DataDirectory, kept: int) -> list[int]:
     return [index for index in range(old.start, last_sound) if not journal.sound_record(index)]
 
 
+def remote_location(limits: RetentionConfig, data: DataDirectory) -> tuple[str, str, str]:
+    """The URL, endpoint and region of all nodes' archives on S3; the URL is "" without S3."""
+    url = limits.archive_url and f"{limits.archive_url.rstrip('/')}/{data.marker.cluster_id}"
+    return url, limits.archive_endpoint, limits.archive_region
+
+
 def _bytes_allowed(data: DataDirectory, limits: RetentionConfig) -> int:
     """The lower of the two limits; 0 = none. The disk is measured each time, since it can grow."""
     percent = limits.disk_percent

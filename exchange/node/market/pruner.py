@@ -28,6 +28,7 @@ from exchange.node.data.retention import (
     first_kept_before_log,
     first_needed,
     held_for_consumers,
+    remote_location,
 )
 from exchange.sequencer.ports import ReplicatedLog
 from storage.archive import ArchiveChild, ArchiveError, ArchivePageDamage, expire
@@ -222,9 +223,8 @@ class Pruner:
     def _bound_archive(self) -> None:
         limits, before = self._limits, self._log.first_index
         if limits.archive_url:
-            folder = f"{self._data.marker.cluster_id}/{self._node_name}"
-            url = f"{limits.archive_url.rstrip('/')}/{folder}"
-            self._archive.upload(before, url, limits.archive_endpoint, limits.archive_region)
+            url, endpoint, region = remote_location(limits, self._data)
+            self._archive.upload(before, f"{url}/{self._node_name}", endpoint, region)
         elif limits.archive_bytes:
             expire(self._data.archive_path, limits.archive_bytes, before)
 

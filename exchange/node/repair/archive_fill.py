@@ -15,6 +15,7 @@ from typing import Final
 import msgspec
 
 from exchange.config.node_config import NodeConfig
+from exchange.node.data.retention import remote_location
 from replication.repair.copies import RepairReply, RepairRequest
 from storage.archive import ArchiveChild, ArchiveError
 from storage.archive_copy import MissingRange
@@ -104,9 +105,8 @@ class ArchiveFiller:
         self._peers_without.clear()
         if self._data.journal.first_index == 1:
             return None
-        limits, cluster_id = self._config.retention, self._data.marker.cluster_id
-        url = limits.archive_url and f"{limits.archive_url.rstrip('/')}/{cluster_id}"
-        location = url, limits.archive_endpoint, limits.archive_region
+        limits = self._config.retention
+        location = remote_location(limits, self._data)
         output = await self._run_child("find", str(limits.archive_bytes), *location)
         missing: MissingRange | None = msgspec.json.decode(output, type=MissingRange | None)
         return missing

@@ -7,7 +7,7 @@ import pytest
 from replication.protocol import log_stream
 from replication.protocol import messages as m
 from replication.protocol.common_prefix import PrefixSearch
-from replication.protocol.effects import ReadChunk, ReadEntries
+from replication.protocol.effects import ReadChunk, ReadEntries, ReadPrunedDigests
 from replication.protocol.follower_progress import FollowerProgress, Stage
 from replication.protocol.log_stream import LogStream, SnapshotDescriptor
 from tests.replication.lone_node import (
@@ -87,10 +87,16 @@ def test_only_a_digest_of_the_probed_entry_advances_the_search():
     assert offered_from(state) == [2]
 
 
-def test_a_follower_that_differs_only_above_its_commits_gets_the_snapshot():
+@pytest.mark.parametrize(("archived", "common"), [([], -1), ([digest_at(2)], 2)])
+def test_a_follower_that_differs_only_above_its_commits_gets_the_snapshot(archived, common):
     state, stream, peer = begin(4, pruned=3, snapshot=9, last_digest=OTHER_DIGEST, committed=2)
-    stream.on_probe_reply(peer, m.ProbeReply(3, OTHER_DIGEST))
-    assert offered_from(state) == [-1]
+    assert take(state) == [ReadPrunedDigests("b", 2, 2)]
+    stream.pruned.on_read(ReadPrunedDigests("b", 2, 2), archived)
+    stream.begin(peer, peer.hello)
+    while peer.stage is Stage.PROBING:
+        index = peer.search.asked
+        stream.on_probe_reply(peer, m.ProbeReply(index, OTHER_DIGEST if index > 2 else archived[0]))
+    assert offered_from(state) == [common]
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from replication.protocol.effects import HaltNode
+from replication.protocol.effects import HaltNode, InstallSnapshot, ReadPrunedDigests
 from replication.protocol.log_stream import SnapshotDescriptor
 from replication.raft.state import RegisterCommand, RegisterState, pack_change
 from replication.register import RegisterValue
@@ -162,13 +162,13 @@ def two_go_back(written_since):
 
 
 @pytest.mark.promise("reference/backup.md", "A node with a longer history keeps it")
-@pytest.mark.parametrize(("written_since", "pruned"), [(0, 0), (3, 0), (40, 0), (40, 20)])
+@pytest.mark.parametrize(("written_since", "pruned"), [(0, 0), (3, 0), (40, 0), (40, 20), (40, 39)])
 def test_a_peer_with_a_longer_history_raises_an_alarm_and_keeps_its_log(written_since, pruned):
     lab = two_go_back(written_since)
     primary = lab.primary()
     if pruned:
         facts = SnapshotDescriptor(40, primary.journal.chain_digest(40), 1, b"manifest")
-        primary.journal.delete_prefix(pruned + 1)
+        primary.prune(pruned + 1)
         primary.perform(primary.replica.on_snapshot(lab.now, facts))
     lab.restart("c")
     lab.run(100)
@@ -181,3 +181,42 @@ def test_a_peer_with_a_longer_history_raises_an_alarm_and_keeps_its_log(written_
     lab.restart("c", wiped=True)
     lab.run(300)
     assert alarms(lab, primary.name) == {}
+
+
+def away_beyond_retention():
+    """Node c stops after 6 entries, and the others write 40 more and prune them."""
+    lab = Lab("a", "b", "c", mode="pause").settle()
+    lab.write(5)
+    lab.run(200)
+    lab.write(1)
+    lab.kill("c")
+    lab.run(2_000)
+    lab.write(40)
+    lab.primary().offer_snapshot(40)
+    return lab
+
+
+def installed_after(node):
+    return [one.common for one in node.told if isinstance(one, InstallSnapshot)]
+
+
+def test_a_peer_that_was_only_away_is_compared_with_the_archive_and_rejoins():
+    lab = away_beyond_retention()
+    lab.restart("c")
+    lab.run(5_000)
+    assert (installed_after(lab["c"]), alarms(lab, lab.primary().name)) == ([6], {})
+    assert "c" in lab.register.in_sync
+
+
+@pytest.mark.parametrize(("archive", "wait_ms"), [({}, 0), (None, 30_000)], ids=["gone", "hangs"])
+def test_a_peer_that_cannot_be_compared_rejoins_and_is_asked_to_keep_its_log(archive, wait_ms):
+    lab = away_beyond_retention()
+    primary = lab.primary()
+    primary.archived_digests = archive
+    lab.restart("c")
+    if wait_ms:
+        lab.run(wait_ms - 1_000)
+        assert installed_after(lab["c"]) == []
+    lab.run(3_000)
+    assert installed_after(lab["c"]) == [-1]
+    assert sum(isinstance(one, ReadPrunedDigests) for one in primary.told) == 1

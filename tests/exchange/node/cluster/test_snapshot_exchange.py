@@ -9,7 +9,9 @@ import pytest
 
 from exchange.node.cluster.snapshot_exchange import SnapshotExchange
 from exchange.node.market.engine_recovery import known_committed
+from storage.archive import archive_log
 from storage.data_directory import DataDirectory
+from storage.format import u64_key
 from storage.segment import read_segment
 from storage.snapshot_layout import CHUNK_BYTES, SnapshotInfo, encode_manifest
 
@@ -77,7 +79,7 @@ def test_the_log_begins_after_what_was_installed_and_a_foreign_tail_is_kept_apar
     assert taker.journal.last_chain_digest == giver.journal.last_chain_digest
 
 
-def test_committed_entries_are_not_foreign_where_no_common_one_was_found(
+def test_committed_entries_that_nobody_could_compare_are_kept_too(
     giver: DataDirectory, taker: DataDirectory
 ) -> None:
     """The giver's log begins after the taker's ends, so nobody could compare (common = -1)."""
@@ -86,8 +88,30 @@ def test_committed_entries_are_not_foreign_where_no_common_one_was_found(
     target, index, digest, manifest = carry(giver, taker)
     assert target.install(index, digest, manifest, -1) == ""
     assert taker.journal.first_index == 41
-    (file,) = taker.quarantine_path.iterdir()
-    assert read_segment(file).entries == ((6, b"of another"), (7, b"leadership"))
+    committed, tail = map(read_segment, sorted(taker.quarantine_path.iterdir()))
+    assert committed.entries == tuple((index, b"entry %d" % index) for index in range(1, 6))
+    assert tail.entries == ((6, b"of another"), (7, b"leadership"))
+
+
+def test_a_damaged_entry_does_not_keep_the_others_from_being_kept(giver, taker):
+    take_snapshot(giver, 40)
+    taker.journal.settle()
+    with taker.journal._env.write() as txn:  # noqa: SLF001
+        txn.put(u64_key(2), b"rotten", db=taker.journal._db)  # noqa: SLF001
+    target, index, digest, manifest = carry(giver, taker)
+    assert target.install(index, digest, manifest, -1) == ""
+    segments = map(read_segment, sorted(taker.quarantine_path.iterdir()))
+    assert [index for one in segments for index, _ in one.entries] == [1, 4, 5, 6, 7]
+
+
+def test_pruned_digests_come_from_the_archive_unless_it_is_damaged(giver, caplog):
+    expected = [giver.journal.chain_digest(index) for index in range(18, 23)]
+    list(archive_log(giver, 41))
+    assert SnapshotExchange(giver).pruned_digests(18, 22) == expected
+    (segment,) = giver.archive_path.iterdir()
+    segment.write_bytes(segment.read_bytes()[:-1])
+    assert SnapshotExchange(giver).pruned_digests(18, 22) == []
+    assert "cannot compare a peer's entry 18" in caplog.text
 
 
 def test_what_does_not_fit_changes_nothing(giver: DataDirectory, taker: DataDirectory) -> None:
