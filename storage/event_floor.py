@@ -1,11 +1,12 @@
 """The event below which a node has pruned on purpose.
 
 A history that begins above it has a gap, such as a peer's snapshot leaves, and the node copies the
-missing events. One that begins at it is as long as this node's retention wants.
+missing events. One that begins at it is as long as this node's retention wants, or as any peer's.
 """
 
 from __future__ import annotations
 
+import threading
 from typing import Final
 
 from storage.meta import LmdbMeta
@@ -22,6 +23,7 @@ class EventFloor:
 
     def __init__(self, meta: LmdbMeta) -> None:
         self._meta = meta
+        self._raising = threading.Lock()
         self.seq = int(meta.get(EVENT_FLOOR_KEY) or 1)
 
     def adopt(self, first_seq: int) -> None:
@@ -36,6 +38,7 @@ class EventFloor:
 
     def raise_to(self, seq: int) -> None:
         """Give up the events below `seq`. Call it before deleting them. Durable on return."""
-        if seq > self.seq:
-            self._meta.put_many({EVENT_FLOOR_KEY: b"%d" % seq})
-            self.seq = seq
+        with self._raising:
+            if seq > self.seq:
+                self._meta.put_many({EVENT_FLOOR_KEY: b"%d" % seq})
+                self.seq = seq

@@ -13,7 +13,7 @@ from chaos.sim.disk import SimDisk
 from chaos.sim.memory_stores import MemoryEventStore
 from chaos.sim.network import Network
 from chaos.sim.node import SimNode
-from chaos.sim.world import MS, SECOND, World
+from chaos.sim.world import MS, World
 from exchange.feeds.index.event_index import EventIndex
 from exchange.model.batches.batch import EventBatch
 from replication.repair.copies import RepairReply, RepairRequest
@@ -69,6 +69,11 @@ class NodeHistory:
         self._disk = disk
         self._store = MemoryEventStore()
         self.pruned_before = 1
+        self._floor = 1  # no peer had events below it
+
+    @property
+    def _wanted_from(self) -> int:
+        return max(self.pruned_before, self._floor)
 
     def _open(self) -> None:
         if self._disk is not self.node.disk:
@@ -77,15 +82,11 @@ class NodeHistory:
         self.index.groups_keys = True
         self.index.begin_at(self.node.venue.engine.next_event_seq)
         self._exports = EventExports(self._store, dict, PAGE_BYTES, PART_BYTES)
-        self._copier = EventCopier(self._peers(), self._now_s)
+        self._copier = EventCopier(self._peers())
         self.index.expect = lambda first_seq: max(
-            self._copier.expected_from(first_seq, self._now_s), self.pruned_before
+            self._copier.expected_from(first_seq), self._wanted_from
         )
         self._report()
-
-    @property
-    def _now_s(self) -> float:
-        return self._world.now / SECOND
 
     @property
     def is_running(self) -> bool:
@@ -99,17 +100,18 @@ class NodeHistory:
         self._world.after(self._world.between(20, 200) * MS, self._copy)
         if not self.is_running:
             return
-        if self.index.first_seq > self.pruned_before:
+        if self.index.first_seq > self._wanted_from:
             asks = {name: partial(self._ask, self._histories[name]) for name in self._peers()}
             if page := self._copier.fetch(self.index.first_seq, asks):
                 self.index.prepend(page.payloads, page.listings)
-                self._copier.on_stored(self._now_s)
+            elif self._copier.is_complete:
+                self._floor = self.index.first_seq
         self._report()
 
     def _report(self) -> None:
         first_seq = self.index.first_seq
         longer = self._copier.possibly_longer_peers(first_seq)
-        self.node.replica.set_longer_histories(longer if first_seq > self.pruned_before else [])
+        self.node.replica.set_longer_histories(longer if first_seq > self._wanted_from else [])
 
     def _ask(self, peer: NodeHistory, want: RepairRequest) -> RepairReply | None:
         ends = self.node.name, peer.node.name

@@ -369,7 +369,7 @@ MUTANTS: dict[str, Mutant] = {
             "a node that joins by a snapshot has events only from there on",
             (
                 (EventCopier, "fetch", lambda *_: None),
-                (EventCopier, "expected_from", lambda _, first_seq, _now_s: first_seq),
+                (EventCopier, "expected_from", lambda _, first_seq: first_seq),
             ),
             first_seed=REPORT_SEEDS.start,
         ),

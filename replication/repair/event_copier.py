@@ -10,15 +10,11 @@ continues where it was, and any peer can supply the next page. The transport is 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Final
+from collections.abc import Collection, Mapping
 
 import msgspec
 
 from replication.repair.copies import Ask, EventPage, EventsPart, EventsWanted, RepairRequest
-
-PATIENCE_S: Final = 60.0
-"""For how long without progress readers wait for events that a peer has, or may have."""
 
 
 class CopyError(Exception):
@@ -29,18 +25,19 @@ class EventCopier:
     """Finds the peers with a longer event history, and fetches the events that this node lacks.
 
     One thread at a time may call `fetch`; any may call the rest. `first_seq` is always the oldest
-    event that this node has, or its next one. A peer that has not answered yet may have all events.
+    event that this node has, or its next one. A peer that has not answered yet may have all events,
+    and so may one whose release does not serve them.
 
     Attributes:
+        is_complete: in the last `fetch`, every peer said that it has no older events.
         problems: why the last `fetch` got nothing from a peer that has the events, by peer.
     """
 
-    def __init__(self, peers: list[str], now_s: float) -> None:
+    def __init__(self, peers: list[str]) -> None:
+        self.is_complete = False
         self.problems: dict[str, str] = {}
-        self._first_seqs: dict[str, int] = {}  # as last heard; 0 = it has none, or cannot serve
-        self._older_releases: set[str] = set()
+        self._first_seqs: dict[str, int] = {}  # as last heard; 0 = it has none
         self._peers = peers
-        self._progress_s = now_s
 
     def longer_peers(self, first_seq: int) -> list[str]:
         """The peers that have said that they hold older events."""
@@ -49,24 +46,21 @@ class EventCopier:
     def unknown_peers(self) -> list[str]:
         """The peers that have not answered, or run a release that does not serve events."""
         first_seqs = self._first_seqs
-        return [
-            name for name in self._peers if name not in first_seqs or name in self._older_releases
-        ]
+        return [name for name in self._peers if name not in first_seqs]
 
     def possibly_longer_peers(self, first_seq: int) -> list[str]:
         """The peers that hold older events, or may."""
         return [*self.longer_peers(first_seq), *self.unknown_peers()]
 
-    def expected_from(self, first_seq: int, now_s: float) -> int:
-        """The oldest event for which a reader should wait; `first_seq` if there is none."""
-        if now_s - self._progress_s > PATIENCE_S:
-            return first_seq
-        first_seqs = self._first_seqs
-        return min([first_seq, *(first_seqs.get(name, 1) or first_seq for name in self._peers)])
+    def expected_from(self, first_seq: int, given_up: Collection[str] = ()) -> int:
+        """The oldest event for which a reader should wait; `first_seq` if there is none.
 
-    def on_stored(self, now_s: float) -> None:
-        """Record that a fetched page is in the store."""
-        self._progress_s = now_s
+        There is no time limit, because a reader that is sent past an event never gets it. Only an
+        operator gives a peer's events up.
+        """
+        first_seqs = self._first_seqs
+        awaited = (name for name in self._peers if name not in given_up)
+        return min([first_seq, *(first_seqs.get(name, 1) or first_seq for name in awaited)])
 
     def fetch(self, first_seq: int, peers: Mapping[str, Ask]) -> EventPage | None:
         """The events just before `first_seq`, from the first of `peers` that can supply them."""
@@ -91,19 +85,18 @@ class EventCopier:
         """Ask every peer for its range, and return those that begin earlier."""
         first_seqs = {name: seq for name, seq in self._first_seqs.items() if name in peers}
         sources = {}
+        answer_count = 0
         for name, ask in peers.items():
             reply = ask(RepairRequest([], events=EventsWanted()))
-            if reply is None or (reply.events and reply.events.problem):
+            # Release 0.5.0 takes it for a request of its snapshots, and names no events.
+            if reply is None or reply.events is None or reply.events.problem:
                 continue
-            if reply.events is None:  # release 0.5.0 takes it for a request of its snapshots
-                self._older_releases.add(name)
-                first_seqs[name] = 0
-                continue
-            self._older_releases.discard(name)
+            answer_count += 1
             first_seqs[name] = reply.events.first_seq
             if 0 < reply.events.first_seq < first_seq:
                 sources[name] = reply.events
         self._first_seqs = first_seqs  # replaced whole, because other threads read it
+        self.is_complete = answer_count == len(peers) and not sources
         return sources
 
 

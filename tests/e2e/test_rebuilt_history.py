@@ -12,7 +12,10 @@ from chaos.rig.cluster import Cluster
 from chaos.rig.process import SERVE
 from chaos.rig.site import loopback
 from exchange.client import AsyncClient, SeqNotAvailableError, UnavailableError
+from exchange.errors import NotServing
+from exchange.feeds.readers.subscription import HistoryGone
 from exchange.node.market import pruner
+from exchange.node.repair import event_fill
 from replication.repair import event_exports
 from storage.verify import verify
 from tests.e2e import test_repair as processes
@@ -26,6 +29,11 @@ from tests.waiting import TIMEOUT_S, eventually
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
 
 FILLS = 10
+
+
+@pytest.fixture(autouse=True)
+def _prompt_pruning(monkeypatch):
+    monkeypatch.setattr(pruner, "CHECK_PERIOD_S", 0.05)
 
 
 async def snapshot(process):
@@ -145,7 +153,6 @@ async def eventually_led_by(cluster, process):
 
 async def test_retention_keeps_on_a_rebuilt_node_what_it_keeps_on_its_peers(tmp_path, monkeypatch):
     """Their limit is so low that only their snapshots keep events. Two are rebuilt in turn."""
-    monkeypatch.setattr(pruner, "CHECK_PERIOD_S", 0.05)
     monkeypatch.setattr(event_exports, "PAGE_BYTES", 500)
     async with old_venue(tmp_path) as cluster:
 
@@ -171,6 +178,45 @@ async def test_retention_keeps_on_a_rebuilt_node_what_it_keeps_on_its_peers(tmp_
         assert [cluster.data(name).core.alarms.text_of("events") for name in NAMES] == [""] * 3
 
 
+async def test_readers_wait_for_a_peer_that_is_down_until_it_is_fenced(tmp_path, monkeypatch):
+    async with old_venue(tmp_path) as cluster:
+        await grow_old(cluster)
+        with monkeypatch.context() as full:
+            full.setattr(event_fill, "SPARE_BYTES", 1 << 60)
+            node = await rebuild(cluster, "n2")
+            await cluster.until(lambda: "cannot copy" in node.core.alarms.text_of("events"), "full")
+            await cluster.stop("n3")
+        history = node.core.feeds.history
+        primary = await cluster.primary()
+        await cluster.until(lambda: history.first_seq == primary.core.first_seq, "the copy")
+        await cluster.stop("n2")
+        await cluster.start("n2")
+        node = cluster.data("n2")
+        history = node.core.feeds.history
+        await cluster.in_sync("n1", "n2")
+        with pytest.raises(NotServing, match="is copying the events before"):
+            history.refuse_start(1)
+        await eventually(lambda: "cluster fence" in node.core.alarms.text_of("events"))
+        async with AsyncClient(primary.endpoint, operator="test", timeout=TIMEOUT_S) as client:
+            await client.fence_node("n3", reason="its disk is lost")
+        await cluster.until(lambda: not node.core.alarms.text_of("events"), "no alarm")
+        with pytest.raises(HistoryGone):
+            history.refuse_start(1)
+
+
+async def test_a_node_that_has_all_that_its_peers_had_waits_for_none_after_a_restart(tmp_path):
+    async with old_venue(tmp_path) as cluster:
+        await grow_old(cluster)
+        node = await rebuild(cluster, "n2")
+        await cluster.until(lambda: not node.core.alarms.texts, "no alarm")
+        await cluster.until(lambda: node._events.floor.seq > 1, "a floor")  # noqa: SLF001
+        for name in "n3", "n2":
+            await cluster.stop(name)
+        await cluster.start("n2")
+        with pytest.raises(HistoryGone):
+            cluster.data("n2").core.feeds.history.refuse_start(1)
+
+
 async def test_a_node_copies_once_its_peer_is_upgraded(tmp_path):
     tables = {"snapshots": {"keep": 2}, "retention": {"bytes": 1}}
     async with processes.traded(tmp_path, tables, serve=released_serve("0.5.0")) as cluster:
@@ -192,23 +238,26 @@ async def test_a_node_copies_once_its_peer_is_upgraded(tmp_path):
         await processes.trade(cluster.endpoints, [120])
         await eventually(lambda: has_no_alarm(rebuilt))
         kept_from = await oldest_seq(peer)
-        assert await oldest_seq(rebuilt) > kept_from
+        with pytest.raises(UnavailableError, match="is copying the events before"):
+            await first_page(rebuilt, kept_from, timeout_s=1)
+        await processes.said(rebuilt, "it is down, or runs release 0.5.0 or older")
 
-        peer.stop()
-        peer.serve_with(SERVE)
-        peer.start()
-
-        async def has_all():
-            return await oldest_seq(rebuilt) == kept_from
-
-        await eventually(has_all)
+        for name, first_seq in ("n2", kept_from), ("dr", 1):  # the DR node has pruned nothing
+            cluster.processes[name].stop()
+            cluster.processes[name].serve_with(SERVE)
+            cluster.processes[name].start()
+            assert await first_page(rebuilt, first_seq)
         await eventually(lambda: has_no_alarm(rebuilt))
 
 
-async def oldest_seq(process):
+async def first_page(process, seq, timeout_s=TIMEOUT_S):
     async with AsyncClient(
-        process.endpoint, operator="test", timeout=TIMEOUT_S, followers=True
+        process.endpoint, operator="test", timeout=timeout_s, followers=True
     ) as client:
-        with pytest.raises(SeqNotAvailableError) as refusal:
-            await anext(client.execution_pages(1, member="alice"))
+        return await anext(client.execution_pages(seq, member="alice"))
+
+
+async def oldest_seq(process):
+    with pytest.raises(SeqNotAvailableError) as refusal:
+        await first_page(process, 1)
     return refusal.value.oldest_seq

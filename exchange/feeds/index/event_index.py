@@ -121,6 +121,7 @@ class EventIndex[R: BatchRecord]:
             replaces both together.
         groups_keys: whether keys may share a record (`index_groups.py`).
         expect: given `first_seq`, returns the oldest event that is being copied from a peer.
+        has_held_a_reader: a reader has had to wait for such an event.
     """
 
     def __init__(
@@ -145,6 +146,7 @@ class EventIndex[R: BatchRecord]:
         self.forks: list[Fork] = []
         self.unreadable_forks: dict[int, str] = {}
         self.groups_keys = False
+        self.has_held_a_reader = False
         self.expect: Callable[[int], int] = lambda first_seq: first_seq
 
     @property
@@ -187,6 +189,7 @@ class EventIndex[R: BatchRecord]:
     def refuse_while_copying(self, seq: int) -> None:
         """Ask a reader to retry if its first event is still being copied from a peer."""
         if self.expected_first_seq <= seq < self.first_seq:
+            self.has_held_a_reader = True
             raise NotServing(
                 "EVENTS_BEING_COPIED",
                 f"this node is copying the events before {self.first_seq} from its peers, and "

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Any, Final
@@ -27,12 +27,16 @@ PAUSES: Final = 2
 RETRY_MIN_S: Final = 0.05
 RETRY_MAX_S: Final = 2.0
 SETTLED_S: Final = 15.0
-"""Between two questions once every peer has said that it has nothing older."""
+"""Between two questions to a peer that had nothing older, and no longer answers."""
 
 SPARE_BYTES: Final = 128 << 20
 """Left free beside the node's disk reserve, so that the node can still be given the lead."""
 
 LACKING: Final = "this node's event history is shorter than its peers': it lacks {}, and {}"
+HOLDING: Final = (
+    ". Members that resume from there wait. If a peer is lost for good, `exctl cluster fence NAME` "
+    "gives up its events"
+)
 
 
 class EventFiller:
@@ -65,7 +69,8 @@ class EventFiller:
         self._reserve_bytes = reserve_bytes
         self._peers = peers
         self._alarm = alarm
-        self._copier = EventCopier(peers(), time.monotonic())
+        self._copier = EventCopier(peers())
+        self._fenced: Collection[str] = ()
         self._repair: PeerRepair | None = None
         self._history: EventIndex[Any] | None = None
         self._changed = asyncio.Event()
@@ -74,7 +79,7 @@ class EventFiller:
     def attach(self, history: EventIndex[Any]) -> None:
         """Fill the history of a market that is opening, and let its readers wait for that."""
         self._history = history
-        self._copier = EventCopier(self._peers(), time.monotonic())
+        self._copier = EventCopier(self._peers())
         history.expect = self._expected_from
         if self._has_gap(history):
             self._replicator.set_longer_histories(self._peers())
@@ -125,7 +130,7 @@ class EventFiller:
         return history.first_seq > self.floor.seq
 
     def _expected_from(self, first_seq: int) -> int:
-        return max(self._copier.expected_from(first_seq, time.monotonic()), self.floor.seq)
+        return max(self._copier.expected_from(first_seq, self._fenced), self.floor.seq)
 
     async def _copy_page(self, repair: PeerRepair, history: EventIndex[Any]) -> bool:
         """Copy the next page, if one is wanted and to be had, and report what is left."""
@@ -140,6 +145,9 @@ class EventFiller:
             problem = "; ".join(f"{peer}: {why}" for peer, why in copier.problems.items())
             if page and self._has_gap(history) and history.first_seq == first_seq:
                 problem = await self._store(history, page)
+            if copier.is_complete and copier is self._copier:
+                # Readers then wait for no peer after the next start.
+                await asyncio.to_thread(self.floor.raise_to, first_seq)
             self._report(history, problem)
         return page is not None and not problem
 
@@ -153,7 +161,6 @@ class EventFiller:
             await history.add_older(page.payloads, page.listings)
         except ValueError as error:
             return f"a peer sent other events than those: {error}"
-        self._copier.on_stored(time.monotonic())
         log.debug("events %d to %d were copied", history.first_seq, first_seq - 1)
         return ""
 
@@ -161,16 +168,27 @@ class EventFiller:
         copier = self._copier
         first_seq = history.first_seq
         has_gap = self._has_gap(history)
-        longer = copier.longer_peers(first_seq) if has_gap else []
         self._replicator.set_longer_histories(
             copier.possibly_longer_peers(first_seq) if has_gap else []
         )
-        if not longer:
-            self._alarm("")
-        elif problem:
-            self._alarm(LACKING.format(f"those before {first_seq}", f"cannot copy them: {problem}"))
-        else:  # without the position, which would log each page
-            self._alarm(LACKING.format(f"some of {' and '.join(longer)}", "is copying them"))
+        self._fenced = self._replicator.status().register.fenced
+        self._alarm(self._alarm_text(history, problem) if has_gap else "")
+
+    def _alarm_text(self, history: EventIndex[Any], problem: str) -> str:
+        """A peer that only may have older events is no cause for alarm until a reader waits."""
+        copier = self._copier
+        first_seq = history.first_seq
+        longer = copier.longer_peers(first_seq)
+        if longer and not problem:  # without the position, which would log each page
+            return LACKING.format(f"some of {' and '.join(longer)}", "is copying them")
+        possibly_longer = copier.possibly_longer_peers(first_seq)
+        awaited = [name for name in possibly_longer if name not in self._fenced]
+        is_holding = bool(awaited) and history.has_held_a_reader
+        if not (longer or is_holding):
+            return ""
+        problem = problem or f"{' and '.join(awaited)}: it is down, or runs release 0.5.0 or older"
+        text = LACKING.format(f"those before {first_seq}", f"cannot copy them: {problem}")
+        return text + HOLDING if is_holding else text
 
     # The repair thread, as all that follows.
     def _fetch(

@@ -1,4 +1,4 @@
-"""Which peer supplies older events, and for how long readers wait for them."""
+"""Which peer supplies older events, and when readers wait for them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import pytest
 
 from chaos.sim.memory_stores import MemoryEventStore
 from replication.repair.copies import EventsPart, RepairReply, answer
-from replication.repair.event_copier import PATIENCE_S, EventCopier
+from replication.repair.event_copier import EventCopier
 from replication.repair.event_exports import EventExports
 from storage.event_layout import EventBatchRecord
 
@@ -40,7 +40,7 @@ def damaged(want):
     "first", [down, under_repair, release_5, damaged, peer(20, 30), peer(1, 18)]
 )
 def test_the_page_comes_from_the_first_peer_that_can_supply_it(first):
-    copier = EventCopier(["a", "b"], 0)
+    copier = EventCopier(["a", "b"])
     page = copier.fetch(20, {"a": first, "b": peer(5, 19)})
     assert (page.payloads, page.listings) == ([b"event 18", b"event 19"], {7: 3})
     assert copier.problems == {}
@@ -51,27 +51,27 @@ def test_the_page_comes_from_the_first_peer_that_can_supply_it(first):
     [
         (down, 1, [], ["b"]),
         (under_repair, 1, [], ["b"]),
-        (release_5, 20, [], ["b"]),
+        (release_5, 1, [], ["b"]),
         (peer(20, 30), 20, [], []),
         (peer(1, 0), 20, [], []),
         (peer(5, 10), 5, ["b"], []),
     ],
 )
 def test_readers_wait_for_what_a_peer_has_or_may_have(other, expected, longer, unknown):
-    copier = EventCopier(["a", "b"], 0)
+    copier = EventCopier(["a", "b"])
     assert copier.fetch(20, {"a": peer(25, 30), "b": other}) is None
-    assert copier.expected_from(20, 0) == expected
+    assert copier.expected_from(20) == expected
+    assert copier.is_complete == (expected == 20)
     assert (copier.longer_peers(20), copier.unknown_peers()) == (longer, unknown)
 
 
-def test_a_peer_that_went_down_is_awaited_for_a_time_after_the_last_page():
-    copier = EventCopier(["a"], 0)
+def test_a_peer_that_went_down_is_awaited_until_it_is_given_up():
+    copier = EventCopier(["a"])
     assert copier.fetch(20, {"a": peer(5, 30)})
-    copier.on_stored(100)
     assert copier.fetch(18, {"a": down}) is None
     assert copier.problems == {"a": "it is down"}
-    assert copier.expected_from(18, 100 + PATIENCE_S) == 5
-    assert copier.expected_from(18, 101 + PATIENCE_S) == 18
+    assert copier.expected_from(18) == 5
+    assert copier.expected_from(18, given_up={"a"}) == 18
     assert copier.longer_peers(18) == ["a"]
 
 
@@ -79,6 +79,6 @@ def test_parts_of_two_runs_of_a_peer_are_not_joined():
     def restarting(want):
         return peer(5, 30)(want)
 
-    copier = EventCopier(["a"], 0)
+    copier = EventCopier(["a"])
     assert copier.fetch(20, {"a": restarting}) is None
     assert copier.problems == {"a": "it has restarted"}
