@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from replication.protocol.effects import HaltNode, InstallSnapshot, ReadPrunedDigests
 from replication.protocol.log_stream import SnapshotDescriptor
 from replication.raft.state import RegisterCommand, RegisterState, pack_change
 from replication.register import RegisterValue
+from storage.segment import read_segment
 from tests.replication.lab import Lab
 
 
@@ -58,6 +61,33 @@ def test_the_old_primary_leads_again_when_its_successor_dies_on_taking_over():
     lab.run(1_500)
     entries += lab.write(1)
     assert (lab["c"].entries(), lab["a"].replica.committed_index) == (entries, 4)
+
+
+@pytest.mark.parametrize("is_commit_known", [True, False])
+def test_an_entry_that_the_old_primary_has_lost_survives_on_its_successor(is_commit_known):
+    """Without a later heartbeat, nobody can know whether the old primary had flushed the entry."""
+    lab = Lab("a", "b", "c", mode="pause").settle()
+    lab.write(2)
+    lab.run(200)
+    lab.kill("c")
+    lab.run(500)
+    (lost,) = lab.write(1)
+    if is_commit_known:
+        lab.run(200)
+    lab.kill("a")
+    run_until_a_takeover(lab)
+    lab.kill("b")
+    lab["a"].journal.truncate_suffix(3, lab.quarantine / "a", "its disk has gone back")
+    lab["a"].stored_committed = 2
+    lab.restart("a")
+    lab.restart("c")
+    lab.run(3_000)
+    assert (lab.register.primary == "a") != is_commit_known
+    lab.restart("b")
+    lab.run(3_000)
+    files = Path(lab.directory.name, "b").glob("*.quarantine")
+    quarantined = [entry for file in files for _, entry in read_segment(file).entries]
+    assert lost in (lab["a"].entries() if is_commit_known else quarantined)
 
 
 def test_the_spare_replaces_a_dead_primary_without_waiting_for_it():
