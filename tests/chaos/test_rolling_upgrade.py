@@ -19,6 +19,7 @@ from cli.deployment.layouts import THREE_COPIES, WITH_ARBITER
 from exchange.client import ClientError
 from exchange.model.versions.rules_version import NEWEST_RULES
 from exchange.native.loop import why_unavailable
+from tests.effort import THOROUGH
 from tests.released_build import RELEASES, released_serve
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
@@ -30,6 +31,7 @@ LOAD_SHARE = 0.25
 """The released builds have only the Python engine, whose snapshots take longer as orders pile up.
 
 Under the full load on a slow machine, such a standby falls ever further behind a native primary.
+`make check-all` builds their native engines, and uses the full load where late standbys may stay.
 """
 
 NO_PERIODIC_SNAPSHOTS = {}
@@ -155,7 +157,7 @@ def test_rolling_upgrade_rollback_and_activation_lose_and_double_nothing(
         site=loopback(tmp_path, relayed=False, kinds=layout.kinds),
         grpc_only=grpc_only,
         on_single_copy=layout.on_single_copy,
-        load_share=LOAD_SHARE,
+        load_share=1 if THOROUGH and layout is WITH_ARBITER else LOAD_SHARE,
         tables=tables,
     )
     summary = asyncio.run(run.run(faults))
