@@ -53,7 +53,8 @@ DOCUMENTS = {
         services.funding.restart_detection:Heartbeat services.funding.asset_terms:PaymentTerms
         services.funding.pause_after_restore:HandledForks model.money.payments:Shortfall
         model.store.shard_moves:MoveDrift
-        services.fix.application.checkpoints:Checkpoint""",
+        services.fix.application.checkpoints:Checkpoint
+        services.fix.application.parent_checkpoints:ParentNote""",
     "move records": "model.shard_moves:Step",
 }
 """The types that are stored as JSON or MessagePack and cannot be rebuilt, by format."""

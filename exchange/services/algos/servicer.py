@@ -40,7 +40,7 @@ AMENDMENTS_KEPT = 16
 RETRY_HORIZON_NS = DEFAULT_WINDOW.horizon_s * NS_PER_S
 """No request id expires sooner, so a retry is safe across a day end."""
 CURVE_BUCKET = "5m"
-_NOT_TERMS = frozenset({"request_id", "parent_id", "symbol", "account", "source"})
+_NOT_TERMS = frozenset({"request_id", "parent_id", "symbol", "account", "source", "retry_only"})
 
 
 class AlgoServicer:
@@ -71,6 +71,8 @@ class AlgoServicer:
         seq, today = await _present(self._ctx.shard_of(instrument.symbol))
         key, ticket = await self._holder(request_key)
         is_retry = ticket is not None
+        if ticket is None and request.retry_only:
+            raise ClientFault("NOT_FOUND", f"request_id {request.request_id!r} started no parent")
         if ticket is None:
             self._check_capacity(who.member, account)
             now = time.time_ns()

@@ -23,6 +23,11 @@ from exchange.model.store.namespaces import SESSION_SCOPES
 from exchange.model.store.shard_transfer import SESSION_BITS
 from exchange.model.units import DAY_NS, NS_PER_S
 from exchange.services.fix.application.fields.parties import SOURCE_PREFIX
+from exchange.services.fix.application.parent_checkpoints import (
+    KEY_PREFIX,
+    PARENTS_TOPIC,
+    ParentCheckpoints,
+)
 from exchange.services.fix.application.translation.order_ids import may_lack_sources
 from exchange.services.fix.config import Config
 from exchange.services.fix.store import RECOVER, UNRECOVERED, SessionStore, StoredJournal
@@ -71,7 +76,11 @@ class SessionTrace(NamedTuple):
 
 
 class SessionCheckpoints:
-    """Reads and writes one FIX session's checkpoints. `owner` is its member in the store."""
+    """Reads and writes one FIX session's checkpoints. `owner` is its member in the store.
+
+    Attributes:
+        parents: those of its parent orders.
+    """
 
     def __init__(self, ctx: Context[Config], store_id: int, owner: str, comp_id: str) -> None:
         self._ctx = ctx
@@ -79,6 +88,7 @@ class SessionCheckpoints:
         self._member = owner.removeprefix(STAFF)
         self._scope = session_scope(SOURCE_PREFIX + comp_id)
         self._session = f"{comp_id} {ctx.config.comp_id}"
+        self.parents = ParentCheckpoints(ctx, self._member, self._session)
 
     @property
     def _key(self) -> str:
@@ -153,6 +163,8 @@ class SessionCheckpoints:
             except (TimeoutError, ClientError) as error:
                 text = "FIX session %s keeps its checkpoint, so its next logon repeats reports: %r"
                 self._ctx.log.warning(text, self._session, error)
+        for key in self.parents.versions():
+            await self.parents.delete(key)
 
 
 def is_session_of(shard: Shard, session_id: int) -> bool:
@@ -180,15 +192,22 @@ async def _write_if_missing(
     """Returns False if that failed. A session that awaits its recovery writes its own."""
     checkpoints = SessionCheckpoints(ctx, store.id, row.member, row.comp_id)
     trace = checkpoints.trace(shard)
-    if trace and trace.checkpoint:
+    has_checkpoint = bool(trace and trace.checkpoint)
+    may_lack_parents = shard is ctx.home and store.has_note(row.comp_id, PARENTS_TOPIC)
+    if has_checkpoint and not (may_lack_parents and checkpoints.own(shard)):
         return True
     journal = StoredJournal(store, row)  # This does not take the session over.
     seq = journal.position(shard.number)
     if not seq or journal.notes(RECOVER) or shard.number in journal.notes(UNRECOVERED):
         return True
+    version = checkpoints.version(shard)
+    if may_lack_parents and not await checkpoints.parents.write_missing(journal):
+        return False
+    if has_checkpoint:
+        return True
     unsourced = journal.order_sessions if may_lack_sources(journal) else ()
     checkpoint = checkpoints.make(shard, seq, unsourced)
-    return await checkpoints.write(shard, checkpoint, checkpoints.version(shard))
+    return await checkpoints.write(shard, checkpoint, version)
 
 
 def note_uncheckpointed_loss(ctx: Context[Config], store: SessionStore, *, went_back: bool) -> None:
@@ -200,6 +219,8 @@ def note_uncheckpointed_loss(ctx: Context[Config], store: SessionStore, *, went_
     if went_back and not earlier:
         earlier = {store.id}
     for key, _ in records.items(SESSION_SCOPES):
+        if key.startswith(KEY_PREFIX):
+            continue
         if checkpoint := records.decoded_or(SESSION_SCOPES, key, Checkpoint, None):
             earlier.discard(checkpoint.store)
     if earlier:

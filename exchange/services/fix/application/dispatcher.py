@@ -58,7 +58,7 @@ class FixRequestDispatcher:
         self._peer = peer
         self._margins = margins
         self._orders = FixOrderEntry(peer, members.of(peer.login))
-        self._parents = ParentOrderHandler(peer, self._orders.naming)
+        self._parents = ParentOrderHandler(peer, self._orders.executions)
         self._is_idle = False
         self._checks_transact_time = peer.config.check_transact_time
         self._handlers: dict[str, list[FixRequestHandler]] = {}  # by MsgType
@@ -213,6 +213,7 @@ class FixRequestDispatcher:
         connection = self._peer.connection
         queue = self._queue
         recovered = await self._orders.start()
+        self._parents.start()
         queue.extendleft(reversed(recovered))
         self._queued_bytes += sum(len(message.raw) for message in recovered)
         while True:

@@ -7,7 +7,7 @@ later reports as usual. It finds them among the member's open orders, and in the
 The replay runs from the checkpoint, or from the older store's position, to the present. The client
 may have had those reports, so they carry PossResend (97), and a News comes before the first. An
 interrupted replay goes on at the next logon. Requests that only the lost store had stay unanswered,
-unless they were accepted or were rejected orders. Parent orders are not recovered.
+unless they were accepted or were rejected orders. Parent orders have records of their own.
 """
 
 from __future__ import annotations
@@ -55,7 +55,8 @@ class Replay(NamedTuple):
 class SessionRecovery:
     """Finds out at a logon whether a FIX session must be recovered, and marks its replay.
 
-    `own` adds an order session to the FIX session.
+    `own` adds an order session to the FIX session. `recover_parents` is called within the recovery
+    of the home shard, and `on_recovered` after the commit of each.
     """
 
     def __init__(
@@ -85,6 +86,7 @@ class SessionRecovery:
             marks.put(0, None)
         self._checked: set[Shard] = set()
         self._locks: defaultdict[Shard, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self.recover_parents: Callable[[], object] = lambda: None
         self.on_recovered: Callable[[Shard], object] = lambda _: None
 
     async def check(self, shard: Shard) -> None:
@@ -128,7 +130,10 @@ class SessionRecovery:
         replay = self.replays[shard.number]
         if not replay.is_announced:
             self.replays.put(shard.number, replay._replace(is_announced=True))
-            recovery_news.repeated(self._peer, shard, replay.start_seq + 1, replay.end_seq)
+            first_seq, last_seq = replay.start_seq + 1, replay.end_seq
+            recovery_news.repeated(
+                self._peer, shard, first_seq, last_seq, is_partial=replay.is_partial
+            )
 
     def end_at(self, shard: Shard, seq: int) -> None:
         """Shorten a replay, because the log has gone back and issues later numbers again."""
@@ -151,6 +156,8 @@ class SessionRecovery:
         end_seq = await newest_seq(shard.client, self._member)
         await peer.stop_if_over()
         self._recover(shard, orders, end_seq)
+        if shard is peer.ctx.home:
+            self.recover_parents()
         self._finish(shard)
         peer.journal.commit()
         self.on_recovered(shard)

@@ -20,7 +20,8 @@ _PRUNED_NOTICE = (
     "with their range; see `exctl fix log`, and the nodes' [retention]"
 )
 _LOST = "the gateway has lost its record of this session"
-_NOT_RECOVERED = "unanswered requests must be checked, and parent orders may no longer be reported"
+_UNANSWERED = "unanswered requests must be checked"
+_NOT_RECOVERED = f"{_UNANSWERED}, and older parent orders may no longer be reported"
 
 
 def send(peer: FixPeer, headline: str, line: str) -> None:
@@ -35,11 +36,14 @@ def pruned(peer: FixPeer, shard: Shard, first_seq: int, last_seq: int) -> None:
     send(peer, MISSING, f"{cause}; {RECONCILE}; {_range(shard, first_seq, last_seq)}")
 
 
-def repeated(peer: FixPeer, shard: Shard, first_seq: int, last_seq: int) -> None:
-    """The reports of these events follow with PossResend."""
+def repeated(
+    peer: FixPeer, shard: Shard, first_seq: int, last_seq: int, *, is_partial: bool
+) -> None:
+    """The reports of these events follow with PossResend. `is_partial` is that of the replay."""
+    warning = _NOT_RECOVERED if is_partial else _UNANSWERED
     text = (
         f"{_LOST}, and cannot resend earlier messages; recent reports follow with PossResend, so "
-        f"drop those whose ExecID you have; {_NOT_RECOVERED}; {_range(shard, first_seq, last_seq)}"
+        f"drop those whose ExecID you have; {warning}; {_range(shard, first_seq, last_seq)}"
     )
     send(peer, REPEATED, text)
 
@@ -59,6 +63,30 @@ def orders_unknown(peer: FixPeer, shard: Shard) -> None:
         f"{_LOST}, and some earlier orders{_on(shard)} do not name their session, so they get no "
         f"more reports here; cancel them and enter them again; {RECONCILE}"
     )
+    send(peer, MISSING, text)
+
+
+def parent_incomplete(peer: FixPeer, parent_id: str, filled_qty: str) -> None:
+    """A parent order had more recent reports than the log keeps."""
+    text = (
+        f"{_LOST}, and repeats only the newest reports of parent order {parent_id}; its fills so "
+        f"far must add up to {filled_qty}, so reconcile with OrderStatusRequest if yours do not"
+    )
+    send(peer, MISSING, text)
+
+
+def parents_dropped(peer: FixPeer, kept_count: int) -> None:
+    """More parent orders may have ended recently than the log keeps."""
+    text = (
+        f"{_LOST}, and repeats the reports of only the last {kept_count} parent orders that have "
+        "ended; check the others through the API"
+    )
+    send(peer, MISSING, text)
+
+
+def parent_unknown(peer: FixPeer) -> None:
+    """The record of a parent order is unreadable."""
+    text = f"{_LOST}, and may no longer report one of its parent orders; manage it through the API"
     send(peer, MISSING, text)
 
 

@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import hashlib
 import re
-from decimal import Decimal
-from fractions import Fraction
 from typing import Any
 
 from exchange.api.v1 import algo_service_pb2 as pb
@@ -14,18 +11,33 @@ from exchange.api.v1.algo_service_pb2_grpc import AlgoServiceStub
 from exchange.api.v1.common_pb2 import (
     REJECT_REASON_DUPLICATE_CL_ORD_ID,
     REJECT_REASON_INSTRUCTION_NOT_SUPPORTED,
+    REJECT_REASON_UNKNOWN_ORDER,
 )
-from exchange.client import NotFoundError, OutcomeUnknownError, RefusedError, UnavailableError
-from exchange.model.notation.decimals import decimal_text
-from exchange.model.units import PRICE_DECIMALS
-from exchange.protocols.fix.codec import Field, FixMessage
+from exchange.client import (
+    ClientError,
+    InvalidRequestError,
+    NotFoundError,
+    OutcomeUnknownError,
+    PermissionDeniedError,
+    RefusedError,
+    UnavailableError,
+)
+from exchange.protocols.fix.codec import FixMessage, parse
 from exchange.protocols.fix.session import FULL_ROUTE
 from exchange.protocols.fix.tags import Tag
-from exchange.services.fix.application.execution_reports.rejects import new_report_id, reject
+from exchange.services.fix.application.execution_reports import recovery_news
+from exchange.services.fix.application.execution_reports.rejects import reject
+from exchange.services.fix.application.execution_reports.tracker import ExecutionTracker
 from exchange.services.fix.application.fields.staleness import check_age
 from exchange.services.fix.application.fields.values import RefusalError, choice, required
+from exchange.services.fix.application.orders.parent_reports import (
+    ParentReporter,
+    ReportDraft,
+    changed,
+    status,
+)
+from exchange.services.fix.application.parent_checkpoints import ParentNote, digest
 from exchange.services.fix.application.peer import FixPeer, FixRequestHandler
-from exchange.services.fix.application.translation.order_ids import OrderIdScheme
 from exchange.services.runtime import Permission
 
 POLL_S = 0.25
@@ -48,26 +60,51 @@ _PARAMETERS = (
     "passive",
 )
 _AMENDABLE = frozenset({"qty", "limit", "duration", "participation"})
-_ENDS = {"filled": "2", "canceled": "4", "expired": "C"}
-_STATUSES = {"paused": "9", "canceling": "6", **_ENDS}
 
 
 class ParentOrderHandler(FixRequestHandler):
     """Handles a FIX session's algo parent orders, which the algos service executes.
 
-    It stores a note per parent: its ClOrdIDs, and the state that was last reported.
+    The log has a parent's request before the algos service gets it. So a recovered session also
+    finds a parent that was never acknowledged.
     """
 
     permissions = dict.fromkeys("DFG", Permission.ORDER_SESSION) | {"H": Permission.MEMBER_READ}
 
-    def __init__(self, peer: FixPeer, naming: OrderIdScheme) -> None:
+    def __init__(self, peer: FixPeer, executions: ExecutionTracker) -> None:
         super().__init__(peer)
-        self._naming = naming
-        self.notes = peer.journal.notes("parents")
-        self._by_name = {name: key for key, note in self.notes.items() for name in note["names"]}
+        self._executions = executions
+        self._naming = executions.naming
+        self._reporter = ParentReporter(peer, executions.recovery)
+        self.notes = self._reporter.notes
+        self._by_name: dict[str, int] = {}
+        self._index_names()
         self._turn = asyncio.Lock()
         self._today = ""
-        self._follower = peer.spawn(self._follow()) if self.notes else None
+        self._follower: asyncio.Task[object] | None = None
+        self._pruner: asyncio.Task[object] | None = None
+        executions.recovery.recover_parents = self._recover
+
+    def start(self) -> None:
+        """Follow the session's parents, if it has any. Call this after order entry has started."""
+        if self.notes and (self._follower is None or self._follower.done()):
+            self._follower = self.peer.spawn(self._follow())
+        if self._pruner is None and (self.notes or self._reporter.records.versions()):
+            self._pruner = self.peer.spawn(self._reporter.keep_pruning())
+
+    def _recover(self) -> None:
+        self._reporter.recover()
+        self._index_names()
+        unanswered = self.peer.journal.unanswered
+        for request in map(parse, list(unanswered)):  # An older store may lack their answers.
+            key = self._by_name.get(request.get(11, ""))
+            if key and not self.notes[key].request:
+                del unanswered[request.raw]
+        self.start()
+
+    def _index_names(self) -> None:
+        notes = self.notes.items()
+        self._by_name = {name: key for key, note in notes for name in note.names if name}
 
     def takes(self, message: FixMessage) -> bool:
         """New orders with a strategy, and whatever names a parent of this session."""
@@ -77,12 +114,21 @@ class ParentOrderHandler(FixRequestHandler):
     async def handle(self, message: FixMessage) -> None:
         """Submit, amend, pause or cancel a parent order, or report its status."""
         async with self._turn:
+            await self._require_recovery()
             key, kind = self._find(message), message[35]
-            if not key:
+            if key and self.notes[key].request:
+                await self._look_for_start(key)
+                key = self._find(message)
+                if key and kind == "D":  # The order was sent again, and has now been acknowledged.
+                    self.peer.journal.unanswered.pop(message.raw, None)
+                    return
+            if not key and kind == "D":
                 await self._submit(message)
+            elif not key:
+                raise RefusalError("there is no such parent order", REJECT_REASON_UNKNOWN_ORDER)
             elif kind == "H" or (message.get(97) == "Y" and message[11] in self._by_name):
                 await self._refresh(key)
-                self._send(key, "I", self._last(key), (790, message.get(790)))
+                self._reporter.send_status(key, (790, message.get(790)))
             elif message[11] in self._by_name:
                 raise RefusalError(
                     "this ClOrdID (11) was already used", REJECT_REASON_DUPLICATE_CL_ORD_ID
@@ -97,16 +143,23 @@ class ParentOrderHandler(FixRequestHandler):
         if message[35] == "H":
             super().refuse(message, error)
             return
-        status = _status(self._last(key)) if (key := self._find(message)) else "8"
-        reject(self.peer, message, error.reason, str(error), status=status)
+        ord_status = status(self.notes[key].parent) if (key := self._find(message)) else "8"
+        reject(self.peer, message, error.reason, str(error), status=ord_status)
+
+    async def _require_recovery(self) -> None:
+        """Wait until the notes are known to be the session's newest. Raises UnavailableError."""
+        home = self.peer.ctx.home
+        await home.if_up(self._executions.recovery.check(home))
+        if home.is_down:
+            raise home.outage()
 
     def _find(self, message: FixMessage) -> int:
         if (today := message[52][:8]) != self._today:
             self._today = today
             for key, note in list(self.notes.items()):
-                if note["date"] < today and self._last(key).state in _ENDS:
+                if note.date < today and note.has_ended:
                     self.notes.put(key, None)
-            self._by_name = {name: key for name, key in self._by_name.items() if key in self.notes}
+            self._index_names()
         return self._by_name.get(
             message.get(41 if message[35] in "FG" else 11) or message.get(37, ""), 0
         )
@@ -127,33 +180,67 @@ class ParentOrderHandler(FixRequestHandler):
             raise RefusalError("ExecInst (18) applies to a parent order only in a replace")
         request = pb.SubmitParentRequest(
             request_id=f"fix/{date}/{message[11]}",
-            source=_digest(self.peer.session.identity.remote),
+            source=digest(self.peer.session.identity.remote),
             symbol=symbol,
             account=message.get(1, ""),
             side=choice(_SIDES, 54, required(message, 54)),
             strategy=choice(_STRATEGIES, 847, message[847]) if message.get(847) else "route",
+            retry_only=False,
             **terms,
         )
-        parent = await self._start(request)
         config = self.peer.config
         tags = (*config.echo_tags, *(tag for _, tag in FULL_ROUTE if config.routing_ids))
-        kept = {tag: message[tag] for tag in tags if tag in message}
-        key, names = max(self.notes, default=0) + 1, [parent.parent_id, message[11]]
-        self.notes.put(
-            key, {"names": names, "date": date, "side": message[54], "terms": terms, "kept": kept}
+        note = ParentNote(
+            names=["", message[11]],
+            date=date,
+            side=message[54],
+            terms=terms,
+            kept={tag: message[tag] for tag in tags if tag in message},
+            last=pb.ParentOrder(account=self.peer.login.principal.account).SerializeToString(),
+            request=request.SerializeToString(),
         )
-        self._by_name |= dict.fromkeys(names, key)
-        unfilled = _with(parent, filled_qty="0", filled_value="0", avg_price="")
-        self._send(key, "0", _with(unfilled, state="working", note=""))
-        self._report(key, parent)
-        if self._follower is None or self._follower.done():
-            self._follower = self.peer.spawn(self._follow())
+        records = self._reporter.records
+        is_covered = await self._executions.checkpoints.cover(self.peer.ctx.home)
+        if not (is_covered and await records.write(note)):
+            raise RefusalError("not entered: the exchange could not record the order")
+        try:
+            parent = await self._start(request)
+        except RefusalError, ClientError:
+            await records.delete(records.key_of(note))
+            raise
+        draft = ReportDraft(self.peer, note)
+        draft.add_start(parent)
+        await self._publish(self._reporter.new_key(), draft)
+        self.start()
+
+    async def _look_for_start(self, key: int) -> None:
+        """Acknowledge or forget a parent whose request a lost store has left unanswered."""
+        note = self.notes[key]
+        request = pb.SubmitParentRequest.FromString(note.request)
+        request.retry_only = True
+        try:
+            parent = await self._start(request)
+        except (RefusalError, RefusedError, InvalidRequestError, PermissionDeniedError) as error:
+            if not isinstance(error, RefusalError | NotFoundError):
+                recovery_news.send(self.peer, "Outcome unknown", f"check request {note.names[1]}")
+            self.notes.put(key, None)
+            self._index_names()
+        else:
+            draft = ReportDraft(self.peer, note)
+            draft.add_start(parent)
+            await self._publish(key, draft)
+
+    async def _publish(self, key: int, draft: ReportDraft) -> None:
+        """Send the answer to a request that was carried out. This waits through an outage."""
+        while not await self._reporter.publish(key, draft):  # noqa: ASYNC110 - it retries a write
+            await asyncio.sleep(POLL_S)
+        self._by_name |= dict.fromkeys(draft.note.names, key)
 
     async def _start(self, request: pb.SubmitParentRequest) -> Any:
         """Try the member-wide request id first, under which 0.2.0 may have started this order."""
         ids = [request.request_id]
         if self._naming.form.has_own_ids:
-            ids.append(f"fix/{_digest(request.source + request.request_id)}")
+            ids.append(f"fix/{digest(request.source + request.request_id)}")
         for request_id in ids:
             request.request_id = request_id
             try:
@@ -164,11 +251,12 @@ class ParentOrderHandler(FixRequestHandler):
         raise RefusalError("this ClOrdID (11) was already used", REJECT_REASON_DUPLICATE_CL_ORD_ID)
 
     async def _change(self, key: int, message: FixMessage) -> None:
-        note, last = self.notes[key], self._last(key)
+        note = self.notes[key]
+        last = note.parent
         symbol = message.get(55, last.symbol)
         if block := self.peer.block(message):
             symbol = (await self.peer.resolve(block)).symbol
-        if (symbol, message.get(54, note["side"])) != (last.symbol, note["side"]):
+        if (symbol, message.get(54, note.side)) != (last.symbol, note.side):
             raise RefusalError("Symbol (55) and Side (54) must be those of the parent order")
         if message[35] == "F":
             parent = (
@@ -176,11 +264,10 @@ class ParentOrderHandler(FixRequestHandler):
             ).parent
             exec_type = "4" if parent.state == "canceled" else "6"
         else:
-            parent, exec_type = await self._replace(last.parent_id, note["terms"], message), "5"
-        self._report_fills(key, parent)
-        self.notes[key]["names"].append(message[11])
-        self._by_name[message[11]] = key
-        self._send(key, exec_type, parent, (41, self.notes[key]["names"][-2]))
+            parent, exec_type = await self._replace(last.parent_id, note.terms, message), "5"
+        draft = ReportDraft(self.peer, note)
+        draft.add_answer(exec_type, parent, message[11])
+        await self._publish(key, draft)
 
     async def _replace(self, parent_id: str, first: dict[str, str], message: FixMessage) -> Any:
         self._check(message)
@@ -217,100 +304,41 @@ class ParentOrderHandler(FixRequestHandler):
 
     async def _follow(self) -> None:
         await self.peer.connection.logged_on.wait()
-        while any(self._last(key).state not in _ENDS for key in self.notes):
+        while not all(note.has_ended for note in self.notes.values()):
             await asyncio.sleep(POLL_S)
             try:
+                await self._require_recovery()
                 listed = await self._call("ListParents", pb.ListParentsRequest(live_only=True))
-                live = {
-                    parent.parent_id: _with(parent, working_qty="", note="")
-                    for parent in listed.parents
-                }
+                live = {parent.parent_id: _reported_part(parent) for parent in listed.parents}
                 for key in list(self.notes):
                     async with self._turn:
-                        last = (
-                            _with(self._last(key), working_qty="", note="")
-                            if key in self.notes
-                            else None
-                        )
-                        if last and last.state not in _ENDS and live.get(last.parent_id) != last:
+                        note = self.notes.get(key)
+                        if note is None or note.has_ended:
+                            continue
+                        if note.request:
+                            await self._look_for_start(key)
+                        elif live.get(note.names[0]) != _reported_part(note.parent):
                             await self._refresh(key)
             except (OutcomeUnknownError, UnavailableError) as error:
                 self.peer.ctx.log.warning("reports on parent orders are delayed: %s", error)
 
     async def _refresh(self, key: int) -> None:
-        last = self._last(key)
+        """Report what has changed. If the log does not take that, the next poll tries again."""
+        last = self.notes[key].parent
         try:
             parent = (
                 await self._call("GetParent", pb.GetParentRequest(parent_id=last.parent_id))
             ).parent
         except NotFoundError:
-            parent = _with(last, state="expired", note="no longer on record; reconcile its fills")
-        self._report(key, parent)
-
-    def _report(self, key: int, parent: pb.ParentOrder) -> None:
-        self._report_fills(key, parent)
-        last = self._last(key)
-        if (_status(last), last.qty, last.limit) != (_status(parent), parent.qty, parent.limit):
-            exec_type = _status(parent) if _status(parent) in "469C" else "D"
-            self._send(key, exec_type, parent, (378, 8 if exec_type == "D" else None))
-        self._remember(key, parent)
-
-    def _report_fills(self, key: int, parent: pb.ParentOrder) -> None:
-        """One report for everything that was filled since the last."""
-        last = self._last(key)
-        if (qty := Decimal(parent.filled_qty) - Decimal(last.filled_qty)) > 0:
-            listed = self.peer.ctx.directory.instrument_by_symbol(parent.symbol)
-            decimals = listed.price_decimals if listed else PRICE_DECIMALS
-            price = round((_value(parent) - _value(last)) / Fraction(qty) * 10**decimals)
-            self._send(
-                key,
-                "F",
-                _with(parent, state=last.state, note=""),
-                (32, f"{qty:f}"),
-                (31, decimal_text(price, decimals)),
-            )
-
-    def _last(self, key: int) -> pb.ParentOrder:
-        return pb.ParentOrder.FromString(self.notes[key]["last"])
-
-    def _remember(self, key: int, parent: pb.ParentOrder) -> None:
-        self.notes.put(key, self.notes[key] | {"last": parent.SerializeToString()})
-
-    def _send(self, key: int, exec_type: str, parent: pb.ParentOrder, *extra: Field) -> None:
-        self._remember(key, parent)
-        note, left = self.notes[key], Decimal(parent.qty) - Decimal(parent.filled_qty)
-        kept = note.get("kept", {})
-        extra += tuple((tag, kept.get(tag)) for tag in self.peer.config.echo_tags)
-        self.peer.reply(
-            kept,
-            "8",
-            *((37, parent.parent_id), (11, note["names"][-1]), (17, new_report_id())),
-            *((150, exec_type), (39, _status(parent)), (1, parent.account), (55, parent.symbol)),
-            *((54, note["side"]), (38, parent.qty), (44, parent.limit), (14, parent.filled_qty)),
-            *((151, 0 if parent.state in _ENDS else f"{left:f}"), (6, parent.avg_price or 0)),
-            *((60, self.peer.timestamp()), (58, parent.note), *extra),
-        )
+            parent = changed(last, state="expired", note="no longer on record; reconcile its fills")
+        draft = ReportDraft(self.peer, self.notes[key])
+        draft.add_changes(parent)
+        await self._reporter.publish(key, draft)
 
 
-def _with(parent: pb.ParentOrder, **changes: Any) -> pb.ParentOrder:
-    return pb.ParentOrder(**{field.name: value for field, value in parent.ListFields()} | changes)
-
-
-def _digest(text: str) -> str:
-    return hashlib.sha256(ascii(text).encode()).hexdigest()[:32]
-
-
-def _value(parent: pb.ParentOrder) -> Fraction:
-    """The value of a parent's fills. A note or an answer of 0.2.0 has only the rounded average."""
-    if parent.filled_value:
-        return Fraction(parent.filled_value)
-    return Fraction(parent.avg_price or 0) * Fraction(parent.filled_qty)
-
-
-def _status(parent: pb.ParentOrder) -> str:
-    if parent.filled_qty == parent.qty:
-        return "2"
-    return _STATUSES.get(parent.state, "0" if parent.filled_qty == "0" else "1")
+def _reported_part(parent: pb.ParentOrder) -> pb.ParentOrder:
+    """A parent without the values whose change causes no report."""
+    return changed(parent, working_qty="", note="")
 
 
 def _is_routed(message: FixMessage) -> bool:
