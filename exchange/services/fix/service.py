@@ -26,6 +26,7 @@ async def run(ctx: Context[Config]) -> None:
         note_uncheckpointed_loss,
         write_missing_checkpoints,
     )
+    from exchange.services.fix.application.quiet_ranges import QuietRangeScanner
     from exchange.services.fix.buffered_store import BufferedStore, refuse_unapplied
     from exchange.services.fix.gateway import FixGateway
     from exchange.services.fix.restores import RestoreWatch
@@ -69,6 +70,7 @@ async def run(ctx: Context[Config]) -> None:
             await shard.if_up(watch.check())
             ctx.spawn(watch.run())
             ctx.spawn(write_missing_checkpoints(ctx, store, shard))
+            ctx.spawn(QuietRangeScanner(ctx, store, shard).run())
         gateway.lost_orders.start()
         ctx.spawn(gateway.lost_orders.retry())
         listener = ctx.listen(ctx.config.listen, usual_port=9878)

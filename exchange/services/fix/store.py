@@ -436,11 +436,17 @@ class SessionStore:
                 *(RECOVER, _encode(1)),
             )
 
+    def put_note(self, comp_id: str, topic: str, key: int, value: object) -> None:
+        """Set a note without taking its session over."""
+        note = comp_id, topic, key
+        self.settle(comp_id)
+        with self.transaction():
+            self.execute("DELETE FROM fix_notes WHERE comp_id = ? AND topic = ? AND id = ?", *note)
+            self.execute("INSERT INTO fix_notes VALUES (?, ?, ?, ?)", *note, _encode(value))
+
     def note_for_gateway(self, topic: str, value: int) -> None:
         """Set a note that belongs to no session."""
-        with self.transaction():
-            self.execute("DELETE FROM fix_notes WHERE comp_id = '' AND topic = ?", topic)
-            self.execute("INSERT INTO fix_notes VALUES ('', ?, 0, ?)", topic, _encode(value))
+        self.put_note("", topic, 0, value)
 
     def gateway_note(self, topic: str) -> int | None:
         """The value that `note_for_gateway` has set."""

@@ -40,6 +40,7 @@ from exchange.protocols.fix.codec import FixMessage, parse, timestamp
 from exchange.protocols.fix.tags import Tag
 from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
 from exchange.services.fix import restores
+from exchange.services.fix.application import quiet_ranges
 from exchange.services.fix.application.checkpoints import is_session_of
 from exchange.services.fix.application.execution_reports import recovery_news
 from exchange.services.fix.application.execution_reports.checkpoint_writer import CheckpointWriter
@@ -297,8 +298,28 @@ class ExecutionTracker:
         if is_being_copied:
             await asyncio.sleep(RETRY_S)
             return
+        has_missed_nothing = await self._has_no_reports(shard, oldest_seq - 1)
         await self.peer.stop_if_over()
-        self._announce_gap(shard, oldest_seq=oldest_seq)
+        if journal.position(shard.number) != position:
+            return  # Another `read` has dealt with it.
+        if has_missed_nothing:
+            journal.advance(shard.number, max(position, oldest_seq - 1))
+        else:
+            self._announce_gap(shard, oldest_seq=oldest_seq)
+
+    async def _has_no_reports(self, shard: Shard, end_seq: int) -> bool:
+        """Whether it is certain that nothing concerns the session up to an event."""
+        peer = self.peer
+        if not quiet_ranges.is_quiet(
+            peer.journal, shard, end_seq, is_drop_copy=peer.login.drop_copy
+        ):
+            return False
+        try:
+            await shard.sync()  # for its forks
+        except UnavailableError, OverloadedError:
+            return False
+        awaits_answers = self._ids_waiting_for(shard) or self._lost_orders
+        return not (awaits_answers or self.forks_ahead(shard) or self.recovery.is_replaying(shard))
 
     async def _read_follower(self, shard: Shard, endpoint: str, oldest_seq: int) -> int:
         """Report what a follower has before an event. Returns the older of that and its first.
@@ -416,6 +437,7 @@ class ExecutionTracker:
             self.recovery.end_at(shard, restored_to)
             journal.advance(shard.number, min(position, restored_to))
             self._restored_shards.put(shard.number, None)
+            journal.notes(quiet_ranges.TOPIC).put(shard.number, None)
             self.live.clear()
             self.reporter.forget()
             for session_id in list(self.order_sessions):
