@@ -58,7 +58,8 @@ class FixRequestDispatcher:
         self._peer = peer
         self._margins = margins
         self._orders = FixOrderEntry(peer, members.of(peer.login))
-        self._parents = ParentOrderHandler(peer, self._orders.executions)
+        self._parents = ParentOrderHandler(peer, self._orders.naming)
+        self._parents.attach(self._orders.executions)
         self._is_idle = False
         self._checks_transact_time = peer.config.check_transact_time
         self._handlers: dict[str, list[FixRequestHandler]] = {}  # by MsgType

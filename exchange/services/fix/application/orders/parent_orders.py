@@ -36,8 +36,9 @@ from exchange.services.fix.application.orders.parent_reports import (
     changed,
     status,
 )
-from exchange.services.fix.application.parent_checkpoints import ParentNote, digest
+from exchange.services.fix.application.parent_checkpoints import ParentNote, digest, stored_parents
 from exchange.services.fix.application.peer import FixPeer, FixRequestHandler
+from exchange.services.fix.application.translation.order_ids import OrderIdScheme
 from exchange.services.runtime import Permission
 
 POLL_S = 0.25
@@ -71,18 +72,21 @@ class ParentOrderHandler(FixRequestHandler):
 
     permissions = dict.fromkeys("DFG", Permission.ORDER_SESSION) | {"H": Permission.MEMBER_READ}
 
-    def __init__(self, peer: FixPeer, executions: ExecutionTracker) -> None:
+    def __init__(self, peer: FixPeer, naming: OrderIdScheme) -> None:
         super().__init__(peer)
-        self._executions = executions
-        self._naming = executions.naming
-        self._reporter = ParentReporter(peer, executions.recovery)
-        self.notes = self._reporter.notes
+        self._naming = naming
+        self.notes = stored_parents(peer.journal)
         self._by_name: dict[str, int] = {}
         self._index_names()
         self._turn = asyncio.Lock()
         self._today = ""
         self._follower: asyncio.Task[object] | None = None
         self._pruner: asyncio.Task[object] | None = None
+
+    def attach(self, executions: ExecutionTracker) -> None:
+        """Take part in the session's checkpoints and recovery. Call this before anything else."""
+        self._executions = executions
+        self._reporter = ParentReporter(self.peer, executions.recovery, self.notes)
         executions.recovery.recover_parents = self._recover
 
     def start(self) -> None:

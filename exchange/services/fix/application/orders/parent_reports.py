@@ -27,9 +27,9 @@ from exchange.services.fix.application.parent_checkpoints import (
     ENDED_KEPT,
     ParentNote,
     ParentReport,
-    stored_parents,
 )
 from exchange.services.fix.application.peer import FixPeer
+from exchange.services.fix.store import SessionNotes
 
 _STATUSES = {"": "A", "paused": "9", "canceling": "6", **END_STATUSES}
 
@@ -99,10 +99,10 @@ class ParentReporter:
         records: their copies in the log.
     """
 
-    def __init__(self, peer: FixPeer, recovery: SessionRecovery) -> None:
+    def __init__(self, peer: FixPeer, recovery: SessionRecovery, notes: SessionNotes) -> None:
         self._peer = peer
         self._recovery = recovery
-        self.notes = stored_parents(peer.journal)
+        self.notes = notes
         self.records = recovery.checkpoints.parents
         self._has_ended = asyncio.Event()
 
