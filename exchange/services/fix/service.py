@@ -26,7 +26,7 @@ async def run(ctx: Context[Config]) -> None:
         note_uncheckpointed_loss,
         write_missing_checkpoints,
     )
-    from exchange.services.fix.application.quiet_ranges import QuietRangeScanner
+    from exchange.services.fix.application.execution_reports.quiet_ranges import QuietRangeScanner
     from exchange.services.fix.buffered_store import BufferedStore, refuse_unapplied
     from exchange.services.fix.gateway import FixGateway
     from exchange.services.fix.restores import RestoreWatch

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from exchange.services.fix.application import quiet_ranges
+from exchange.services.fix.application.execution_reports import quiet_ranges
 from exchange.services.fix.store import SessionStore
 from tests.exchange.services.fix.test_recovery import BID, DROP_COPY, MISSING, sell, trader
 from tests.service_rig import venue

@@ -40,9 +40,8 @@ from exchange.protocols.fix.codec import FixMessage, parse, timestamp
 from exchange.protocols.fix.tags import Tag
 from exchange.protocols.gateway_link.reports import AnyReport, PlainReport
 from exchange.services.fix import restores
-from exchange.services.fix.application import quiet_ranges
 from exchange.services.fix.application.checkpoints import is_session_of
-from exchange.services.fix.application.execution_reports import recovery_news
+from exchange.services.fix.application.execution_reports import quiet_ranges, recovery_news
 from exchange.services.fix.application.execution_reports.checkpoint_writer import CheckpointWriter
 from exchange.services.fix.application.execution_reports.mass_cancel_parts import (
     MassCancelPart,
