@@ -27,6 +27,7 @@ POSTGRESQL_PORT, PATRONI_PORT = 5432, 8008
 ETCD_PORT, ETCD_PEER_PORT = 2379, 2380
 BOOTSTRAP_MARK = f"{STATE}/{ETCD}/new-cluster"
 """Lets an empty member of etcd found the cluster. Without it, the member joins the others."""
+COMMIT_GATE = Path(__file__).with_name("commit_gate.py")
 
 _CLIENT_FILES = {
     "sslrootcert": ("database-ca.pem", "ca.pem"),
@@ -62,8 +63,8 @@ CLUSTER_SETTINGS = {
     # Only the synchronous standby may be promoted, and it has every confirmed commit. Patroni would
     # also refuse it for lagging by uncommitted writes.
     "maximum_lag_on_failover": 2**63 - 1,
-    # Fail over instead of restarting a crashed primary. At a restart, Patroni lets any standby
-    # confirm commits and none be promoted for some seconds, just when that host may fail again.
+    # Fail over instead of restarting a crashed primary. After a restart, Patroni would promote no
+    # standby for some seconds, just when that host may fail again.
     # release-leader.sh does the same for a crash of Patroni itself.
     "primary_start_timeout": 0,
     "failsafe_mode": True,
@@ -124,6 +125,7 @@ def database_parts(venue: Path, host: str, hosts: Sequence[str]) -> list[HostPar
         "patroni.yml": json.dumps(_patroni_settings(host, hosts, password), indent=2) + "\n",
         "bootstrap.sql": _BOOTSTRAP_SQL,
         "start.sh": (SCRIPTS / "start-postgresql.sh").read_text("utf-8"),
+        "commit_gate.py": COMMIT_GATE.read_text("utf-8"),
         "release-leader.sh": (SCRIPTS / "release-leader.sh").read_text("utf-8"),
     }
     return [

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -15,6 +16,7 @@ from pathlib import Path
 import psutil
 import psycopg
 
+from cli.deployment.database_cluster import COMMIT_GATE
 from cli.deployment.host_parts import SCRIPTS
 from cli.local.ports import free_port
 from tests.conformance.judges import program
@@ -83,19 +85,47 @@ class PatroniCluster:
 
         until(has_version)
 
-    def start(self, name):
-        """As the unit's start script does."""
+    def start(self, name, *, has_gate=True):
+        """As the unit's start script does. That of release 0.5.0 has no commit gate."""
         path = f"{self._folder}/debian/usr/bin:{os.environ['PATH']}"
         release = "sh", SCRIPTS / "release-leader.sh", name, f"--endpoints={self._etcd}"
         subprocess.run(release, env=os.environ | {"PATH": path}, check=True)
+        if has_gate:
+            self.start_gate(name)
         self._start(name, self._command("patroni", f"{name}.yml"))
+
+    def start_gate(self, name):
+        gate = "/usr/bin/python3", "-I", COMMIT_GATE.name, f"{name}.yml", self._override(name)
+        self._start(f"{name}-gate", ["setpriv", "--reuid", USER, *gate])
+
+    def _override(self, name):
+        return self._folder / f"{name}-gate.conf"
+
+    def _end(self, name):
+        if process := self._running.pop(name, None):
+            process.kill()
+            process.wait()
+
+    def kill_gate(self, name):
+        self._end(f"{name}-gate")
 
     def kill(self, name):
         """End Patroni and its server at once, as a power cut or its systemd unit does."""
-        process = self._running.pop(name)
-        process.kill()
-        process.wait()
+        self._end(name)
         self.kill_server(name)
+        self.kill_gate(name)
+        self._override(name).unlink(missing_ok=True)
+
+    def stop(self, name):
+        """As `systemctl stop` does."""
+        self._running[name].terminate()
+        self._running[name].wait()
+        self.kill(name)
+
+    def restart_patroni_alone(self, name):
+        """Its server goes on running, which the systemd unit does not allow."""
+        self._end(name)
+        self._start(name, self._command("patroni", f"{name}.yml"))
 
     def kill_server(self, name):
         with suppress(FileNotFoundError, psutil.NoSuchProcess):
@@ -118,10 +148,12 @@ class PatroniCluster:
             command, cwd=self._folder, capture_output=True, text=True, check=True
         ).stdout
 
+    def members(self):
+        return json.loads(self.control("list", "--format", "json") or "[]")
+
     def roles(self):
         """The running members by role."""
-        rows = json.loads(self.control("list", "--format", "json") or "[]")
-        return {row["Role"]: row["Member"] for row in rows if row["State"] == "running"}
+        return {row["Role"]: row["Member"] for row in self.members() if row["State"] == "running"}
 
     def await_whole(self):
         whole = {"Leader", "Sync Standby", "Replica"}
@@ -153,27 +185,42 @@ class PatroniCluster:
         finally:
             os.kill(receiver, signal.SIGCONT)
 
+    def _key(self, name):
+        key = f"/service/lockstep/{name}"
+        words = f"--endpoints={self._etcd}", "get", "--print-value-only", key
+        output = subprocess.check_output(self._command("etcdctl", *words), cwd=self._folder)
+        return json.loads(output)
+
     def published_lsn(self):
         """The primary's position, as Patroni has written it to etcd."""
-        words = f"--endpoints={self._etcd}", "get", "--print-value-only", "/service/lockstep/status"
-        output = subprocess.check_output(self._command("etcdctl", *words), cwd=self._folder)
-        return json.loads(output)["optime"]
+        return self._key("status")["optime"]
+
+    def chosen(self, name):
+        """Patroni's own value of `synchronous_standby_names`, which the gate overrides."""
+        conf = (self._folder / name / "postgresql.conf").read_text()
+        line = re.search(r"synchronous_standby_names = '(.*)'", conf)
+        return line and line[1]
+
+    def promotable(self):
+        """The standby that Patroni's /sync key names, if any."""
+        return self._key("sync")["sync_standby"]
 
     def logs(self):
-        return {name: (self._folder / f"{name}.log").read_text()[-1500:] for name in MEMBERS}
+        return {log.stem: log.read_text()[-1500:] for log in sorted(self._folder.glob("db*.log"))}
 
 
 @contextmanager
-def patroni_cluster(packages, settings):
+def patroni_cluster(packages, settings, *, has_gates=True):
     """A cluster with a leader, a synchronous standby and a replica. Needs root."""
     with ExitStack() as cleanup:
         folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
         shutil.chown(folder, USER)
         shutil.copytree(packages, folder / "debian", symlinks=True)
+        shutil.copy(COMMIT_GATE, folder)
         cluster = PatroniCluster(folder, settings)
         cleanup.callback(cluster.kill_all)
         cluster.start_etcd()
         for name in MEMBERS:
-            cluster.start(name)
+            cluster.start(name, has_gate=has_gates)
         cluster.await_whole()
         yield cluster

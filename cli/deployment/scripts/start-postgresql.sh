@@ -23,6 +23,11 @@ member=$(/usr/bin/python3 -c 'import json; print(json.load(open("patroni.yml"))[
 sh release-leader.sh "$member" --endpoints https://localhost:2379 --cacert etcd-ca.pem --cert etcd.pem --key etcd.key ||
   echo "starting although etcd cannot say whether $member was the leader" >&2
 
+# The unit's /tmp is private and ends with it, so the gate's override never outlives the gate.
+while :; do
+  /usr/bin/python3 -I commit_gate.py patroni.yml /tmp/commit-gate.conf || sleep 1
+done &
+
 # The programs must be of the data's major version. A new server takes the newest.
 version=$(cat data/PG_VERSION 2>/dev/null || ls /usr/lib/postgresql | sort -n | tail -n 1)
 PATH=/usr/lib/postgresql/$version/bin:$PATH exec /usr/bin/patroni patroni.yml

@@ -85,6 +85,8 @@ def test_every_key_and_service_is_on_two_hosts_and_no_authority_on_any():
     assert cluster["synchronous_mode"] is cluster["synchronous_mode_strict"] is True
     assert cluster["maximum_lag_on_failover"] > 1 << 60  # see guests/test_database_failover.py
     assert cluster["primary_start_timeout"] == 0
+    assert b" commit_gate.py " in hosts["a.test"]["postgresql/start.sh"].content
+    assert "postgresql/commit_gate.py" in hosts["a.test"]
     (scraped,) = json.loads((PROD / "monitoring/lockstep.json").read_text())
     assert len(scraped["targets"]) == 5
     checked = exchange("config check prod/n1/node.toml prod/services/services.toml prod/venue.toml")
