@@ -124,6 +124,29 @@ def test_a_revocation_restarts_nothing(venue):
     assert not venue.site.shell("exchange install prod --dry-run").stdout
 
 
+def test_a_crash_of_patroni_hands_the_database_to_the_standby_that_confirms(venue):
+    def host_of(role):
+        members = venue.database_members()
+        return next((row["Host"][0] for row in members if row["Role"] == role), None)
+
+    await_whole(venue)
+    primary, standby = host_of("Leader"), poll(lambda: host_of("Sync Standby"))
+    venue.site.shell("systemctl kill --kill-whom=main -s KILL lockstep-postgresql", primary)
+    poll(lambda: host_of("Leader") == standby and host_of("Sync Standby"), venue.database_members)
+
+    # Patroni writes a bare name, and only the commit gate a list.
+    ask = "runuser -u postgres -- psql -Atc 'SHOW synchronous_standby_names'"
+    gated = {host: f"1 (db{number})" for number, host in enumerate(GUESTS, 1)}
+    poll(
+        lambda: venue.site.shell(ask, standby).stdout.strip() == gated.get(host_of("Sync Standby"))
+    )
+    poll(lambda: host_of("Replica"), venue.database_members)
+    for host in GUESTS:
+        journal = venue.site.shell("journalctl -u lockstep-postgresql -o cat", host).stdout
+        assert "starting although etcd cannot say" not in journal
+    await_whole(venue)
+
+
 @pytest.mark.parametrize("host", GUESTS)
 def test_a_host_is_destroyed_and_rebuilt(busy, host):
     roles = [] if busy.site.primary() != NODES[host] else ["the primary node"]

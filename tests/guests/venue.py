@@ -56,10 +56,12 @@ class GuestVenue:
         answer = json.loads(self.site.shell(command, check=False).stdout or "{}")
         return [row["metric"] for row in answer.get("data", {}).get("result", ())]
 
-    def database_primary(self):
+    def database_members(self):
         command = commands("alerts", "The database is down").splitlines()[-1]
-        members = json.loads(self.site.shell(f"{command} -f json").stdout)
-        return next(row["Host"][0] for row in members if row["Role"] == "Leader")
+        return json.loads(self.site.shell(f"{command} -f json").stdout)
+
+    def database_primary(self):
+        return next(row["Host"][0] for row in self.database_members() if row["Role"] == "Leader")
 
     def approved(self, words):
         """Run an `exctl` command that needs a second person. Returns its output."""
