@@ -14,7 +14,6 @@ unreachable until this process ends; otherwise those connections would take the 
 from __future__ import annotations
 
 import atexit
-import gc
 import os
 import re
 import shutil
@@ -87,7 +86,7 @@ class NamespaceNetwork(Network):
         self.addresses: Mapping[str, str] = {
             name: f"{subnet}.{FIRST_HOST + number}" for number, name in enumerate(self.names)
         }
-        atexit.register(_remove_guards, self._run)
+        atexit.register(_remove_guards_after_exit, self._run)
         try:
             _ip(
                 f"route replace unreachable {subnet}.0/24 proto 198 metric {self._run}",
@@ -219,8 +218,20 @@ def sweep() -> None:
 
 
 def _remove_guards(run: int) -> None:
-    gc.collect()
     _ip(f"route flush {GUARDS} metric {run}")
+
+
+def _remove_guards_after_exit(run: int) -> None:
+    """Leave that to another process, since gRPC's threads dial until this one has ended."""
+    read_end, _open_until_exit = os.pipe()
+    script = f"cat; ip route flush {GUARDS} metric {run}"
+    subprocess.run(
+        ["setsid", "--fork", "sh", "-c", script],
+        stdin=read_end,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        check=True,
+    )
 
 
 def _remove(run: int) -> None:

@@ -185,12 +185,12 @@ def test_a_network_can_follow_one_whose_namespace_lingers():
 @needs_tools
 def test_a_closed_network_stays_unreachable_until_its_process_ends():
     program = (
-        "import os; from chaos.rig.namespaces import NamespaceNetwork;"
-        "NamespaceNetwork(['a']).close(); os.system('ip route')"
+        "import atexit, os; atexit.register(os.system, 'sleep 0.2; ip route');"
+        "from chaos.rig.namespaces import NamespaceNetwork; NamespaceNetwork(['a']).close()"
     )
     with subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE) as run:
         routes = run.stdout.read()
 
     guard = rb"unreachable 198\.18\.\d+\.0/24 .*metric %d\b" % run.pid
     assert re.search(guard, routes)
-    assert not re.search(guard, subprocess.check_output(["ip", "route"]))
+    until(lambda: not re.search(guard, subprocess.check_output(["ip", "route"])))
