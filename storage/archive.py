@@ -86,12 +86,9 @@ def archive_segment(journal: LmdbJournal | MemoryJournal, directory: Path, befor
     first = journal.first_index
     if first >= before:
         return before
-    for start, last, path in archived(directory):
-        if start <= first <= last <= journal.last_index and _is_of(journal, path):
-            flush_segment(path)  # its writer may have died before flushing the directory
-            return min(last + 1, before)
-    for left in glob(directory, f"*{PARTIAL}"):
-        left.unlink()
+    if last := _last_of_existing(journal, directory, first):
+        return min(last + 1, before)
+    _remove_partial_files(directory)
     try:
         return export_segment(journal, directory, first, before)
     except CorruptionError:
@@ -129,21 +126,48 @@ def export_segment(
     return header.last_index + 1
 
 
-def export_sound_entries(journal: LmdbJournal, directory: Path, before: int, reason: str) -> None:
-    """Write the entries below `before` to segments, without changing the log.
+def export_sound_entries(
+    journal: LmdbJournal, directory: Path, before: int, reason: str
+) -> Iterator[int]:
+    """Write the entries below `before` to segments, reusing those that exist.
 
-    A damaged entry is left out. So is the next one, since a segment begins with the digest before
-    its first entry.
+    It yields each segment's first index before it writes that. The log is not changed. A damaged
+    entry is left out. So is the next one, since a segment begins with the digest before its first.
 
     Raises:
         CorruptionError: a segment cannot be read back.
         DiskFaultError: a segment could not be written.
     """
+    _remove_partial_files(directory)
     first = journal.first_index
-    for stop in [*filterfalse(journal.sound_record, range(first, before)), before]:
-        while first < stop:
-            first = export_segment(journal, directory, first, stop, reason)
-        first = stop + 2
+    while first < before:
+        yield first
+        if last := _last_of_existing(journal, directory, first):
+            first = last + 1
+            continue
+        try:
+            first = export_segment(journal, directory, first, before, reason)
+        except CorruptionError:
+            damaged = next(filterfalse(journal.sound_record, range(first, before)), None)
+            if damaged is None:
+                raise
+            if damaged > first:
+                export_segment(journal, directory, first, damaged, reason)
+            first = next(filter(journal.sound_record, range(damaged, before)), before) + 1
+
+
+def _last_of_existing(journal: LmdbJournal | MemoryJournal, directory: Path, index: int) -> int:
+    """The last entry of a durable segment of this log that has `index`; 0 if there is none."""
+    for start, last, path in archived(directory):
+        if start <= index <= last <= journal.last_index and _is_of(journal, path):
+            flush_segment(path)  # its writer may have died before flushing the directory
+            return last
+    return 0
+
+
+def _remove_partial_files(directory: Path) -> None:
+    for left in glob(directory, f"*{PARTIAL}"):
+        left.unlink()
 
 
 class ArchiveChild:

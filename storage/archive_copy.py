@@ -91,7 +91,9 @@ def read_digests(
 ) -> list[bytes]:
     """The chain digests of some entries, from the log, the archive or else S3.
 
-    It returns none if one is missing, or if segments of two histories disagree about it.
+    It returns none if one is missing, or if segments of two histories disagree about it. They are
+    not checked against the log's chain, which could take hours. So if S3 has only those of a
+    history that was given up, a follower that ends there stops as if it had a longer one.
 
     Raises StorageError, OSError.
     """

@@ -69,7 +69,7 @@ class NodeHistory:
         self._disk = disk
         self._store = MemoryEventStore()
         self.pruned_before = 1
-        self._floor = 1  # no peer had events below it
+        self._floor = 1  # the copy was complete there
 
     @property
     def _wanted_from(self) -> int:
@@ -81,7 +81,9 @@ class NodeHistory:
         self.index = EventIndex(self._store, EventBatchRecord, _fail)
         self.index.groups_keys = True
         self.index.begin_at(self.node.venue.engine.next_event_seq)
-        self._exports = EventExports(self._store, dict, PAGE_BYTES, PART_BYTES)
+        self._exports = EventExports(
+            self._store, dict, lambda: self._wanted_from, PAGE_BYTES, PART_BYTES
+        )
         self._copier = EventCopier(self._peers())
         self.index.expect = lambda first_seq: max(
             self._copier.expected_from(first_seq), self._wanted_from
@@ -104,7 +106,7 @@ class NodeHistory:
             asks = {name: partial(self._ask, self._histories[name]) for name in self._peers()}
             if page := self._copier.fetch(self.index.first_seq, asks):
                 self.index.prepend(page.payloads, page.listings)
-            elif self._copier.is_complete:
+            elif self._copier.is_complete(self.index.first_seq):
                 self._floor = self.index.first_seq
         self._report()
 

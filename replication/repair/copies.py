@@ -49,6 +49,7 @@ class EventsPart(msgspec.Struct, frozen=True):
     Attributes:
         size: of the whole encoded `EventPage`.
         problem: why there are no bytes, or no range.
+        is_whole: the peer has every event that its retention keeps. Not set with a page.
     """
 
     first_seq: int = 0
@@ -56,6 +57,7 @@ class EventsPart(msgspec.Struct, frozen=True):
     data: bytes = b""
     size: int = 0
     problem: str = ""
+    is_whole: bool = False
 
 
 class RepairRequest(msgspec.Struct, frozen=True, tag=1):

@@ -10,7 +10,8 @@ continues where it was, and any peer can supply the next page. The transport is 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Mapping
+from typing import NamedTuple
 
 import msgspec
 
@@ -21,50 +22,77 @@ class CopyError(Exception):
     """A peer could not supply a page of events."""
 
 
+class _Survey(NamedTuple):
+    """What each peer has last said, if anything, and which peers are silent.
+
+    It is replaced whole, because other threads read it.
+    """
+
+    ranges: dict[str, EventsPart | None]
+    silent: frozenset[str]
+
+
+def _never(_peer: str) -> bool:
+    return False
+
+
 class EventCopier:
     """Finds the peers with a longer event history, and fetches the events that this node lacks.
 
     One thread at a time may call `fetch`; any may call the rest. `first_seq` is always the oldest
-    event that this node has, or its next one. A peer that has not answered yet may have all events,
-    and so may one whose release does not serve them.
+    event that this node has, or its next one. A *silent* peer has not answered the last question,
+    or runs a release that does not serve events. If it has never answered, it may have all events.
+
+    Readers wait for such a peer without a time limit, because one that is sent past an event never
+    gets it. They stop once this node has as much as a peer that lacks nothing, since retention has
+    pruned what is older, or once an operator gives the silent peer up.
 
     Attributes:
-        is_complete: in the last `fetch`, every peer said that it has no older events.
         problems: why the last `fetch` got nothing from a peer that has the events, by peer.
     """
 
     def __init__(self, peers: list[str]) -> None:
-        self.is_complete = False
         self.problems: dict[str, str] = {}
-        self._first_seqs: dict[str, int] = {}  # as last heard; 0 = it has none
-        self._peers = peers
+        self._peers = _Survey(dict.fromkeys(peers), frozenset(peers))
 
     def longer_peers(self, first_seq: int) -> list[str]:
         """The peers that have said that they hold older events."""
-        return [name for name, seq in self._first_seqs.items() if 0 < seq < first_seq]
+        ranges = self._peers.ranges.items()
+        return [name for name, held in ranges if held and 0 < held.first_seq < first_seq]
 
     def unknown_peers(self) -> list[str]:
-        """The peers that have not answered, or run a release that does not serve events."""
-        first_seqs = self._first_seqs
-        return [name for name in self._peers if name not in first_seqs]
+        """The peers that have never answered."""
+        return [name for name, held in self._peers.ranges.items() if held is None]
 
     def possibly_longer_peers(self, first_seq: int) -> list[str]:
         """The peers that hold older events, or may."""
         return [*self.longer_peers(first_seq), *self.unknown_peers()]
 
-    def expected_from(self, first_seq: int, given_up: Collection[str] = ()) -> int:
-        """The oldest event for which a reader should wait; `first_seq` if there is none.
+    def awaited_peers(self, first_seq: int, is_given_up: Callable[[str], bool]) -> dict[str, int]:
+        """The peers whose older events readers should wait for, each with its oldest event."""
+        ranges, silent = self._peers
+        is_as_long_as_a_whole_peer = any(
+            held and held.is_whole and held.first_seq >= first_seq for held in ranges.values()
+        )
+        return {
+            name: held.first_seq if held else 1
+            for name, held in ranges.items()
+            if held is None or 0 < held.first_seq < first_seq
+            if name not in silent or not (is_as_long_as_a_whole_peer or is_given_up(name))
+        }
 
-        There is no time limit, because a reader that is sent past an event never gets it. Only an
-        operator gives a peer's events up.
-        """
-        first_seqs = self._first_seqs
-        awaited = (name for name in self._peers if name not in given_up)
-        return min([first_seq, *(first_seqs.get(name, 1) or first_seq for name in awaited)])
+    def expected_from(self, first_seq: int, is_given_up: Callable[[str], bool] = _never) -> int:
+        """The oldest event for which a reader should wait; `first_seq` if there is none."""
+        return min([first_seq, *self.awaited_peers(first_seq, is_given_up).values()])
+
+    def is_complete(self, first_seq: int) -> bool:
+        """Whether there is nothing left to copy, without giving any peer up."""
+        ranges, silent = self._peers
+        has_whole_peer = any(held and held.is_whole for held in ranges.values())
+        return (has_whole_peer or not silent) and not self.awaited_peers(first_seq, _never)
 
     def fetch(self, first_seq: int, peers: Mapping[str, Ask]) -> EventPage | None:
         """The events just before `first_seq`, from the first of `peers` that can supply them."""
-        self._peers = list(peers)
         sources = self._survey(first_seq, peers)
         problems = {
             name: "it is down" if name not in sources else "it is catching up"
@@ -83,21 +111,15 @@ class EventCopier:
 
     def _survey(self, first_seq: int, peers: Mapping[str, Ask]) -> dict[str, EventsPart]:
         """Ask every peer for its range, and return those that begin earlier."""
-        first_seqs = {name: seq for name, seq in self._first_seqs.items() if name in peers}
-        sources = {}
-        answer_count = 0
+        answers = {}
         for name, ask in peers.items():
             reply = ask(RepairRequest([], events=EventsWanted()))
             # Release 0.5.0 takes it for a request of its snapshots, and names no events.
-            if reply is None or reply.events is None or reply.events.problem:
-                continue
-            answer_count += 1
-            first_seqs[name] = reply.events.first_seq
-            if 0 < reply.events.first_seq < first_seq:
-                sources[name] = reply.events
-        self._first_seqs = first_seqs  # replaced whole, because other threads read it
-        self.is_complete = answer_count == len(peers) and not sources
-        return sources
+            if reply and reply.events and not reply.events.problem:
+                answers[name] = reply.events
+        ranges = {name: answers.get(name) or self._peers.ranges.get(name) for name in peers}
+        self._peers = _Survey(ranges, frozenset(peers.keys() - answers.keys()))
+        return {name: held for name, held in answers.items() if 0 < held.first_seq < first_seq}
 
 
 def _download(ask: Ask, before: int) -> EventPage:

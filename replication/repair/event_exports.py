@@ -37,6 +37,7 @@ class EventExports:
 
     Args:
         listings: gives `EventPage.listings`.
+        floor: gives the first event that this node wants to keep.
         page_bytes, part_bytes: 0 = PAGE_BYTES and PART_BYTES.
     """
 
@@ -44,6 +45,7 @@ class EventExports:
         self,
         store: EventSource,
         listings: Callable[[], dict[int, int]],
+        floor: Callable[[], int],
         page_bytes: int = 0,
         part_bytes: int = 0,
     ) -> None:
@@ -51,13 +53,14 @@ class EventExports:
         self._part_bytes = part_bytes or PART_BYTES
         self._store = store
         self._listings = listings
+        self._floor = floor
         self._pages: dict[str, tuple[int, bytes]] = {}
 
     def part(self, peer: str, wanted: EventsWanted) -> EventsPart:
         """Answer a peer, on its link's thread."""
         held = self._store.first_seq, self._store.last_seq
         if not wanted.before:
-            return EventsPart(*held)
+            return EventsPart(*held, is_whole=0 < held[0] <= self._floor())
         before, page = self._pages.pop(peer, (0, b""))
         if before != wanted.before:
             if wanted.offset:

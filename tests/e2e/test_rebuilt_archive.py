@@ -13,6 +13,7 @@ from chaos.rig.site import LAYOUTS
 from exchange.client import AsyncClient
 from exchange.node.backup.create import create_backup
 from exchange.node.backup.restore import restore_node, restore_point
+from exchange.node.cluster import uncompared_log
 from exchange.node.market import pruner
 from exchange.services.runtime.definition import load_service
 from exchange.services.runtime.history.archive import HistoryArchive
@@ -41,9 +42,10 @@ KINDS, MODE = LAYOUTS["three-copies"]
 def _small_steps(monkeypatch):
     monkeypatch.setattr(segment_exports, "PART_BYTES", 500)
     monkeypatch.setattr(pruner, "CHECK_PERIOD_S", 0.1)
+    monkeypatch.setattr(uncompared_log, "LOOK_PERIOD_S", 0.1)
 
 
-def old_venue(path, **retention):
+def old_venue(path, kinds=KINDS, **retention):
     """Three encrypted nodes. Their logs reach back to the older of two snapshots."""
     master_key(key := str(path / "master.key")).generate()
     tables = {
@@ -51,7 +53,7 @@ def old_venue(path, **retention):
         "snapshots": {"keep": 2},
         "encryption": {"key": key},
     }
-    return clustered(path, MODE, kinds=KINDS, tables=tables)
+    return clustered(path, MODE, kinds=kinds, tables=tables)
 
 
 async def grow_old(cluster):
@@ -173,7 +175,11 @@ async def test_a_node_that_was_away_beyond_retention_keeps_only_what_nobody_can_
             await cluster.in_sync(*NAMES)
             assert cluster.data("n3").replicator.first_index > last_index
             assert bool(archived(directory / "quarantine")) != has_archive
-    assert verify(directory).ok
+        alarms = cluster.data("n3").core.alarms
+        await eventually(lambda: "Otherwise delete those files" in alarms.text_of("uncompared"))
+        for _, _, path in archived(directory / "quarantine"):
+            path.unlink()
+        await eventually(lambda: not alarms.text_of("uncompared"))
 
 
 async def prune_past(cluster, index, first_order):

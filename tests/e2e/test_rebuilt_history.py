@@ -178,39 +178,42 @@ async def test_retention_keeps_on_a_rebuilt_node_what_it_keeps_on_its_peers(tmp_
         assert [cluster.data(name).core.alarms.text_of("events") for name in NAMES] == [""] * 3
 
 
-async def test_readers_wait_for_a_peer_that_is_down_until_it_is_fenced(tmp_path, monkeypatch):
+async def test_readers_wait_for_the_only_copy_of_events_until_it_is_given_up(tmp_path, monkeypatch):
+    """Nodes n2 and n3 are rebuilt and copy nothing. Then n1 goes down."""
     async with old_venue(tmp_path) as cluster:
         await grow_old(cluster)
+        await cluster.until(lambda: cluster.data("n1").core.first_seq > 1, "pruned events")
         with monkeypatch.context() as full:
             full.setattr(event_fill, "SPARE_BYTES", 1 << 60)
-            node = await rebuild(cluster, "n2")
-            await cluster.until(lambda: "cannot copy" in node.core.alarms.text_of("events"), "full")
-            await cluster.stop("n3")
-        history = node.core.feeds.history
-        primary = await cluster.primary()
-        await cluster.until(lambda: history.first_seq == primary.core.first_seq, "the copy")
-        await cluster.stop("n2")
-        await cluster.start("n2")
-        node = cluster.data("n2")
-        history = node.core.feeds.history
-        await cluster.in_sync("n1", "n2")
-        with pytest.raises(NotServing, match="is copying the events before"):
-            history.refuse_start(1)
-        await eventually(lambda: "cluster fence" in node.core.alarms.text_of("events"))
-        async with AsyncClient(primary.endpoint, operator="test", timeout=TIMEOUT_S) as client:
-            await client.fence_node("n3", reason="its disk is lost")
-        await cluster.until(lambda: not node.core.alarms.text_of("events"), "no alarm")
+            full.setattr(event_fill, "SETTLED_S", 0.05)
+            for name in "n2", "n3":
+                alarms = (await rebuild(cluster, name)).core.alarms
+                await eventually(lambda alarms=alarms: "cannot copy" in alarms.text_of("events"))
+            await cluster.stop("n1")
+        await cluster.in_sync("n2", "n3")
+        core = (await cluster.primary()).core
+        lacking_seq = min(cluster.data(name).core.first_seq for name in ("n2", "n3")) - 1
+        async with AsyncClient(cluster.leading().endpoint, operator="test") as client:
+            await client.fence_node("n1", reason="an upgrade")
+            with pytest.raises(NotServing, match="is copying the events before"):
+                core.feeds.history.refuse_start(lacking_seq)
+            await eventually(lambda: "record put history.given_up" in core.alarms.text_of("events"))
+            await client.put_record("history.given_up", "n1", b"its disk is lost")
+        await eventually(lambda: not core.alarms.text_of("events"), lambda: core.alarms.texts)
         with pytest.raises(HistoryGone):
-            history.refuse_start(1)
+            core.feeds.history.refuse_start(lacking_seq)
 
 
-async def test_a_node_that_has_all_that_its_peers_had_waits_for_none_after_a_restart(tmp_path):
-    async with old_venue(tmp_path) as cluster:
+async def test_a_node_that_has_what_retention_keeps_waits_for_no_peer_that_is_down(tmp_path):
+    kinds = (*KINDS, ("dr", "dr"))
+    async with old_venue(tmp_path, kinds) as cluster:
         await grow_old(cluster)
+        await cluster.until(lambda: cluster.data("n1").core.first_seq > 1, "pruned events")
+        await cluster.until(lambda: cluster.data("n3").core.first_seq > 1, "pruned events")
+        await cluster.stop("dr")
         node = await rebuild(cluster, "n2")
-        await cluster.until(lambda: not node.core.alarms.texts, "no alarm")
         await cluster.until(lambda: node._events.floor.seq > 1, "a floor")  # noqa: SLF001
-        for name in "n3", "n2":
+        for name in "n3", "n1", "n2":
             await cluster.stop(name)
         await cluster.start("n2")
         with pytest.raises(HistoryGone):
@@ -242,11 +245,11 @@ async def test_a_node_copies_once_its_peer_is_upgraded(tmp_path):
             await first_page(rebuilt, kept_from, timeout_s=1)
         await processes.said(rebuilt, "it is down, or runs release 0.5.0 or older")
 
-        for name, first_seq in ("n2", kept_from), ("dr", 1):  # the DR node has pruned nothing
-            cluster.processes[name].stop()
-            cluster.processes[name].serve_with(SERVE)
-            cluster.processes[name].start()
-            assert await first_page(rebuilt, first_seq)
+        peer.stop()
+        peer.serve_with(SERVE)
+        peer.start()
+        assert await first_page(rebuilt, kept_from)
+        assert await oldest_seq(rebuilt) == kept_from
         await eventually(lambda: has_no_alarm(rebuilt))
 
 

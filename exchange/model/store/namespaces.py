@@ -128,6 +128,9 @@ starts no history, and no service process starts. Never delete it."""
 DISMISSED_CLAIMS = _add("history.dismissed", "exctl", OPAQUE)
 """Under a client's name: why its positions raise no `WENT_BACK_IN_TIME_CLIENT`. Delete it once the
 client is corrected."""
+GIVEN_UP_EVENTS = _add("history.given_up", "exctl", OPAQUE)
+"""Under a node's name: why readers no longer wait for the events that only it has. It counts while
+that node is down, and not for nodes that are rebuilt later."""
 FORMER_TERMS = _add("instrument.former", "node", SKIPPED)
 """If unreadable, earlier trades, order reports, finished orders and ledger entries are refused,
 until it is [repaired](../back-office/former-terms.md#repairing-a-record). A Kafka sink with earlier
@@ -136,7 +139,8 @@ OUCH_SESSIONS = _add("ouch.session", "node", CLOSED, DISK_FULL_PUT)
 """If unreadable, the session cannot be resumed. Log in to a new one."""
 SESSION_SCOPES = _add("fix.scope", "fix", SKIPPED, DISK_FULL_PUT)
 """Under `MEMBER_ID/SCOPE`: the checkpoint of a FIX session, for a gateway that has lost its store.
-If unreadable, such a gateway repeats no report, and says so in a News."""
+Under `parent/`: what a session has reported about each parent order. If unreadable, such a gateway
+repeats no report, and says so in a News."""
 LEASES = _add("runtime.lease", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)
 """If unreadable, it counts as held, and expires."""
 CONSUMERS = _add("runtime.consumer", "node", CLOSED, DISK_FULL_PUT | DISK_FULL_DELETE)

@@ -40,6 +40,7 @@ from exchange.node.cluster.membership_recorder import MembershipRecorder
 from exchange.node.cluster.operator_actions import OperatorActions
 from exchange.node.cluster.snapshot_exchange import SnapshotExchange
 from exchange.node.cluster.status import ClusterStatus
+from exchange.node.cluster.uncompared_log import watch_kept_log
 from exchange.node.cluster.vitals import report_vitals
 from exchange.node.data.node_identity import DurableIdentity
 from exchange.node.data.open_data import open_data
@@ -113,6 +114,7 @@ class ClusterNode:
         self._register_links: Links | None = None
         self._replicator: Replicator | None = None
         self._snapshots: SnapshotExchange | None = None
+        self._kept_log_watch: asyncio.Task[None] | None = None
         self._host: MarketHost | None = None
         self._depositions: DepositionFinder | None = None
         self._turning = asyncio.Lock()
@@ -222,16 +224,16 @@ class ClusterNode:
         """Stop serving, answer what was admitted, close everything. Safe after a failed start."""
         self._stopped = True
         self._recorder.stop()
+        if self._snapshots is not None:
+            self._snapshots.close()
         tasks = self._watch, self._clocks, self._vitals, self._repairing, self._filling
-        for task in filter(None, (*tasks, self._copying)):
+        for task in filter(None, (*tasks, self._copying, self._kept_log_watch)):
             cancel_until_done(task)
         async with self._turning:
             if self._host is not None:
                 await self._host.close()
         if self._depositions is not None:
             await self._depositions.close()
-        if self._snapshots is not None:
-            self._snapshots.close()
         if self._replicator is not None:
             await asyncio.to_thread(self._replicator.stop)
         if self._register is not None:
@@ -290,6 +292,8 @@ class ClusterNode:
         replicator.clear_doubt = self._repair.clear_doubt
         links.start(self._repair.link)
         self._repairing = self._loop.create_task(self._repair.run(self._on_fault), name="repair")
+        kept_log_watch = watch_kept_log(data, partial(self._show_alarm, "uncompared"))
+        self._kept_log_watch = self._loop.create_task(kept_log_watch, name="uncompared")
         if self._cluster.kind != "replica":
             alarm = partial(self._show_alarm, "archive")
             self._filler = ArchiveFiller(

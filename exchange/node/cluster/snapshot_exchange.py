@@ -11,9 +11,10 @@ import logging
 import msgspec
 
 from exchange.config.node_config import RetentionConfig
+from exchange.node.cluster.uncompared_log import keep_log
 from exchange.node.data.retention import remote_location
 from replication.protocol.log_stream import SnapshotDescriptor
-from storage.archive import ArchiveChild, ArchiveError, export_sound_entries
+from storage.archive import ArchiveChild, ArchiveError
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError, EntryNotFoundError
 from storage.snapshot_layout import decode_manifest, encode_manifest
@@ -31,9 +32,11 @@ class SnapshotExchange:
         self._data = data
         self._retention = retention or RetentionConfig()
         self._archive = ArchiveChild(data.path, data.note_page_damage)
+        self._is_closed = False
 
     def close(self) -> None:
-        """End a read of the archive that is under way."""
+        """End a read of the archive, or a copy of the log, that is under way."""
+        self._is_closed = True
         self._archive.stop()
 
     def newest(self) -> SnapshotDescriptor | None:
@@ -79,29 +82,11 @@ class SnapshotExchange:
         except (ValueError, CorruptionError) as error:
             return str(error)
         first_foreign = max(common + 1, journal.committed_index + 1, journal.first_index)
-        if common < 0 and first_foreign > journal.first_index:
-            self._keep_committed(first_foreign, log_index)
+        if common < 0 and not keep_log(data, first_foreign, lambda: self._is_closed):
+            return "the node is stopping"
         if first_foreign <= journal.last_index:
             reason = f"not in the log of the primary, whose snapshot at {log_index} replaces it"
             journal.truncate_suffix(first_foreign, data.quarantine_path, reason)
         journal.begin_after(log_index, chain_digest)
         log.warning("took over a snapshot of entry %d: the log begins there", log_index)
         return ""
-
-    def _keep_committed(self, before: int, log_index: int) -> None:
-        """Copy the entries below `before`, which the primary could not compare, to quarantine.
-
-        They are in the snapshot unless the other nodes have gone back in time. Then this is their
-        only copy. If the disk has no room for it, the node stops with its log unchanged.
-        """
-        data = self._data
-        reason = f"could not be compared with the primary's snapshot at {log_index}"
-        export_sound_entries(data.journal, data.quarantine_path, before, reason)
-        log.warning(
-            "entries %d to %d are in %s: they %s. Delete those files unless the other nodes were "
-            "started from disk snapshots or old copies",
-            data.journal.first_index,
-            before - 1,
-            data.quarantine_path,
-            reason,
-        )

@@ -425,7 +425,7 @@ class MarketHost:
         """Copy the events that the history lacks, and prune those beyond its limits."""
         filler = self._filler
         if filler:
-            filler.attach(history)
+            filler.attach(history, self.core.directory)
         self._pruner = Pruner(
             self.config.retention,
             self._data,

@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
 from exchange.feeds.index.event_index import EventIndex
+from exchange.feeds.refdata.directory import Directory
+from exchange.model.store.namespaces import GIVEN_UP_EVENTS
 from exchange.node.repair.while_running import PeerRepair
 from replication.repair.copies import Ask, EventPage, RepairReply, RepairRequest
 from replication.repair.event_copier import EventCopier
@@ -27,15 +29,15 @@ PAUSES: Final = 2
 RETRY_MIN_S: Final = 0.05
 RETRY_MAX_S: Final = 2.0
 SETTLED_S: Final = 15.0
-"""Between two questions to a peer that had nothing older, and no longer answers."""
+"""Between two questions while no peer has a page to give, or the disk has no room for one."""
 
 SPARE_BYTES: Final = 128 << 20
 """Left free beside the node's disk reserve, so that the node can still be given the lead."""
 
 LACKING: Final = "this node's event history is shorter than its peers': it lacks {}, and {}"
 HOLDING: Final = (
-    ". Members that resume from there wait. If a peer is lost for good, `exctl cluster fence NAME` "
-    "gives up its events"
+    ". Members that resume from there wait. If a peer is lost for good, "
+    f"`exctl record put {GIVEN_UP_EVENTS} NODE REASON` gives up its events"
 )
 
 
@@ -70,15 +72,16 @@ class EventFiller:
         self._peers = peers
         self._alarm = alarm
         self._copier = EventCopier(peers())
-        self._fenced: Collection[str] = ()
         self._repair: PeerRepair | None = None
         self._history: EventIndex[Any] | None = None
+        self._directory: Directory | None = None
         self._changed = asyncio.Event()
         self._storing = asyncio.Lock()
 
-    def attach(self, history: EventIndex[Any]) -> None:
+    def attach(self, history: EventIndex[Any], directory: Directory) -> None:
         """Fill the history of a market that is opening, and let its readers wait for that."""
         self._history = history
+        self._directory = directory
         self._copier = EventCopier(self._peers())
         history.expect = self._expected_from
         if self._has_gap(history):
@@ -130,7 +133,15 @@ class EventFiller:
         return history.first_seq > self.floor.seq
 
     def _expected_from(self, first_seq: int) -> int:
-        return max(self._copier.expected_from(first_seq, self._fenced), self.floor.seq)
+        is_given_up = partial(self._is_given_up, first_seq)
+        return max(self._copier.expected_from(first_seq, is_given_up), self.floor.seq)
+
+    def _is_given_up(self, first_seq: int, peer: str) -> bool:
+        """A record from before this node's first event was meant for an earlier loss."""
+        directory = self._directory
+        return (
+            directory is not None and directory.records.version(GIVEN_UP_EVENTS, peer) >= first_seq
+        )
 
     async def _copy_page(self, repair: PeerRepair, history: EventIndex[Any]) -> bool:
         """Copy the next page, if one is wanted and to be had, and report what is left."""
@@ -145,9 +156,9 @@ class EventFiller:
             problem = "; ".join(f"{peer}: {why}" for peer, why in copier.problems.items())
             if page and self._has_gap(history) and history.first_seq == first_seq:
                 problem = await self._store(history, page)
-            if copier.is_complete and copier is self._copier:
+            if self._has_gap(history) and copier.is_complete(history.first_seq):
                 # Readers then wait for no peer after the next start.
-                await asyncio.to_thread(self.floor.raise_to, first_seq)
+                await asyncio.to_thread(self.floor.raise_to, history.first_seq)
             self._report(history, problem)
         return page is not None and not problem
 
@@ -171,18 +182,16 @@ class EventFiller:
         self._replicator.set_longer_histories(
             copier.possibly_longer_peers(first_seq) if has_gap else []
         )
-        self._fenced = self._replicator.status().register.fenced
         self._alarm(self._alarm_text(history, problem) if has_gap else "")
 
     def _alarm_text(self, history: EventIndex[Any], problem: str) -> str:
         """A peer that only may have older events is no cause for alarm until a reader waits."""
         copier = self._copier
         first_seq = history.first_seq
-        longer = copier.longer_peers(first_seq)
+        awaited = copier.awaited_peers(first_seq, partial(self._is_given_up, first_seq))
+        longer = [name for name in copier.longer_peers(first_seq) if name in awaited]
         if longer and not problem:  # without the position, which would log each page
             return LACKING.format(f"some of {' and '.join(longer)}", "is copying them")
-        possibly_longer = copier.possibly_longer_peers(first_seq)
-        awaited = [name for name in possibly_longer if name not in self._fenced]
         is_holding = bool(awaited) and history.has_held_a_reader
         if not (longer or is_holding):
             return ""

@@ -35,6 +35,7 @@ from replication.repair.segments import JournalWithArchive, repair_segment
 from replication.replicator import Replicator
 from storage.data_directory import DataDirectory
 from storage.errors import CorruptionError, DiskFaultError
+from storage.event_floor import EventFloor
 from storage.salvage.meta_copy import keep_meta_copy
 from storage.tail_doubt import clear_doubt
 
@@ -90,7 +91,9 @@ class PeerRepair:
         self.link = RepairLink(links, self._serve)
         self._whole_log = JournalWithArchive(data)
         self._exports = SegmentExports(data)
-        self._events = EventExports(data.events, partial(stored_listings, data.events))
+        self._events = EventExports(
+            data.events, partial(stored_listings, data.events), lambda: EventFloor(data.meta).seq
+        )
         self._links, self._voters = links, voters
         self._backoff = FetchBackoff()
         self._segments_s = 0.0

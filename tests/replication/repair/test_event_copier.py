@@ -11,11 +11,11 @@ from replication.repair.event_exports import EventExports
 from storage.event_layout import EventBatchRecord
 
 
-def peer(first, last):
+def peer(first, last, floor=1):
     """Its batches have one event each, and a page of two needs several parts."""
     store = MemoryEventStore()
     store.append([EventBatchRecord(n, n, n, b"event %02d" % n) for n in range(first, last + 1)])
-    exports = EventExports(store, lambda: {7: 3}, page_bytes=16, part_bytes=10)
+    exports = EventExports(store, lambda: {7: 3}, lambda: floor, page_bytes=16, part_bytes=10)
     return lambda want: RepairReply([], events=exports.part("me", want.events))
 
 
@@ -61,7 +61,7 @@ def test_readers_wait_for_what_a_peer_has_or_may_have(other, expected, longer, u
     copier = EventCopier(["a", "b"])
     assert copier.fetch(20, {"a": peer(25, 30), "b": other}) is None
     assert copier.expected_from(20) == expected
-    assert copier.is_complete == (expected == 20)
+    assert copier.is_complete(20) == (expected == 20)
     assert (copier.longer_peers(20), copier.unknown_peers()) == (longer, unknown)
 
 
@@ -71,8 +71,30 @@ def test_a_peer_that_went_down_is_awaited_until_it_is_given_up():
     assert copier.fetch(18, {"a": down}) is None
     assert copier.problems == {"a": "it is down"}
     assert copier.expected_from(18) == 5
-    assert copier.expected_from(18, given_up={"a"}) == 18
+    assert copier.expected_from(18, "a".__eq__) == 18
+    assert not copier.is_complete(18)
     assert copier.longer_peers(18) == ["a"]
+
+
+def test_a_peer_that_answers_is_awaited_although_it_was_given_up():
+    copier = EventCopier(["a"])
+    assert copier.fetch(20, {"a": peer(5, 30)})
+    assert copier.expected_from(18, "a".__eq__) == 5
+
+
+@pytest.mark.parametrize("silent", [down, release_5])
+def test_nobody_waits_for_a_silent_peer_beyond_what_retention_keeps_on_another(silent):
+    copier = EventCopier(["a", "b"])
+    peers = {"a": peer(16, 30, floor=16), "b": silent}
+    assert copier.fetch(18, peers)
+    assert (copier.expected_from(18), copier.is_complete(18)) == (1, False)
+    assert (copier.expected_from(16), copier.is_complete(16)) == (16, True)
+
+
+def test_an_empty_peer_proves_nothing_about_retention():
+    copier = EventCopier(["a", "b"])
+    assert copier.fetch(18, {"a": peer(1, 0), "b": down}) is None
+    assert (copier.expected_from(18), copier.is_complete(18)) == (1, False)
 
 
 def test_parts_of_two_runs_of_a_peer_are_not_joined():

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
 from exchange.node.cluster.snapshot_exchange import SnapshotExchange
 from exchange.node.market.engine_recovery import known_committed
-from storage.archive import archive_log
+from replication.hooks import ReplicationHalt
+from storage import archive
 from storage.data_directory import DataDirectory
 from storage.format import u64_key
 from storage.segment import read_segment
@@ -93,6 +95,24 @@ def test_committed_entries_that_nobody_could_compare_are_kept_too(
     assert tail.entries == ((6, b"of another"), (7, b"leadership"))
 
 
+def test_a_copy_of_the_log_that_is_interrupted_loses_nothing_and_continues(
+    giver, taker, monkeypatch
+):
+    monkeypatch.setattr(archive, "SEGMENT_BYTES", 10)
+    take_snapshot(giver, 40)
+    target, *snapshot = carry(giver, taker)
+    filling_up = mock.patch.object(taker, "free_bytes", side_effect=[1 << 40, 1 << 20])
+    with filling_up, pytest.raises(ReplicationHalt, match="Grow that disk"):
+        target.install(*snapshot, -1)
+    target.close()
+    assert target.install(*snapshot, -1) == "the node is stopping"
+    assert (taker.journal.first_index, taker.journal.last_index) == (1, 7)
+    target, *snapshot = carry(giver, taker)
+    assert target.install(*snapshot, -1) == ""
+    segments = [(first, last) for first, last, _ in archive.archived(taker.quarantine_path)]
+    assert segments == [(1, 2), (3, 4), (5, 5)]
+
+
 def test_a_damaged_entry_does_not_keep_the_others_from_being_kept(giver, taker):
     take_snapshot(giver, 40)
     taker.journal.settle()
@@ -106,7 +126,7 @@ def test_a_damaged_entry_does_not_keep_the_others_from_being_kept(giver, taker):
 
 def test_pruned_digests_come_from_the_archive_unless_it_is_damaged(giver, caplog):
     expected = [giver.journal.chain_digest(index) for index in range(18, 23)]
-    list(archive_log(giver, 41))
+    list(archive.archive_log(giver, 41))
     assert SnapshotExchange(giver).pruned_digests(18, 22) == expected
     (segment,) = giver.archive_path.iterdir()
     segment.write_bytes(segment.read_bytes()[:-1])
