@@ -98,8 +98,8 @@ async def test_a_parent_that_ended_meanwhile_is_reported(tmp_path):
         await fix.expect_nothing_more()
 
 
-@pytest.mark.parametrize("has_arrived", [True, False])
-async def test_a_disk_is_lost_while_a_parent_is_submitted(tmp_path, monkeypatch, has_arrived):
+def hang_first_submission(monkeypatch, *, has_arrived):
+    """Return an event that is set once the gateway waits for that answer."""
     send, is_stuck = AsyncClient._unary, asyncio.Event()  # noqa: SLF001 - to stop at this call
 
     async def get_stuck(client, method, request):
@@ -111,6 +111,26 @@ async def test_a_disk_is_lost_while_a_parent_is_submitted(tmp_path, monkeypatch,
         return await asyncio.Future()
 
     monkeypatch.setattr(AsyncClient, "_unary", get_stuck)
+    return is_stuck
+
+
+async def test_a_parent_that_a_crash_left_unanswered_is_acknowledged_however_late(
+    tmp_path, monkeypatch
+):
+    is_stuck = hang_first_submission(monkeypatch, has_arrived=True)
+    async with venue(tmp_path, "fix", config={"fix": {"order_age_max_s": 0.2}}) as v:
+        algos, fix = await start_algos(v), await trader(v)
+        fix.send(PARENT + "a")
+        await eventually(is_stuck.is_set)
+        await asyncio.sleep(0.3)
+        await v.crash("fix")
+        await (await fix.logon()).expect("150=0|11=a")
+        assert len((await algos.call("ListParents")).parents) == 1
+
+
+@pytest.mark.parametrize("has_arrived", [True, False])
+async def test_a_disk_is_lost_while_a_parent_is_submitted(tmp_path, monkeypatch, has_arrived):
+    is_stuck = hang_first_submission(monkeypatch, has_arrived=has_arrived)
     async with venue(tmp_path, "fix") as v:
         algos, fix = await start_algos(v), await trader(v)
         fix.send(PARENT + "a")
