@@ -130,7 +130,8 @@ class PatroniCluster:
     def kill_server(self, name):
         with suppress(FileNotFoundError, psutil.NoSuchProcess):
             pid_file = self._folder / name / "postmaster.pid"
-            postmaster = psutil.Process(int(pid_file.read_text().split()[0]))
+            # The id is negative during crash recovery in single-user mode.
+            postmaster = psutil.Process(abs(int(pid_file.read_text().split()[0])))
             postmaster.suspend()
             for one in (*postmaster.children(), postmaster):
                 with suppress(psutil.NoSuchProcess):
@@ -156,8 +157,16 @@ class PatroniCluster:
         return {row["Role"]: row["Member"] for row in self.members() if row["State"] == "running"}
 
     def await_whole(self):
-        whole = {"Leader", "Sync Standby", "Replica"}
-        until(lambda: self.roles().keys() == whole, self.logs, seconds=180, every=1)
+        """Ask the primary too: etcd lists a killed member as running until its key expires."""
+        streaming = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"
+
+        def is_whole():
+            roles = self.roles()
+            with suppress(psycopg.OperationalError):
+                has_all = roles.keys() == {"Leader", "Sync Standby", "Replica"}
+                return has_all and self.value(roles["Leader"], streaming) == len(MEMBERS) - 1
+
+        until(is_whole, self.logs, seconds=180, every=1)
 
     def connect(self, name):
         address = f"host=127.0.0.1 port={self._ports[name]} user=postgres connect_timeout=2"
