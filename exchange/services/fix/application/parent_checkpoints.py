@@ -115,7 +115,14 @@ class ParentCheckpoints:
 
     def key_of(self, note: ParentNote) -> str:
         """The key of a parent's record, which does not need the parent's id."""
-        return self._prefix + digest(f"{note.date}/{note.names[1]}")
+        return self._key(note.date, note.names[1])
+
+    def has(self, date: str, cl_ord_id: str) -> bool:
+        """Whether the parent that was sent with a ClOrdID has a record."""
+        return bool(self._ctx.records.version(SESSION_SCOPES, self._key(date, cl_ord_id)))
+
+    def _key(self, date: str, cl_ord_id: str) -> str:
+        return self._prefix + digest(f"{date}/{cl_ord_id}")
 
     def versions(self) -> dict[str, int]:
         """The event that last wrote each of the session's records, by key, oldest first."""

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+from itertools import count
 
 import pytest
 
 from cli.local.ports import free_port
 from exchange.api.v1.fix_service_pb2 import ResetFixSessionRequest
-from exchange.client import AsyncClient
+from exchange.client import AsyncClient, UnavailableError
+from exchange.client.errors import Fault
 from exchange.model.store.namespaces import SESSION_SCOPES
 from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.services.fix.application import parent_checkpoints
@@ -125,6 +127,26 @@ async def test_a_parent_that_a_crash_left_unanswered_is_acknowledged_however_lat
         await asyncio.sleep(0.3)
         await v.crash("fix")
         await (await fix.logon()).expect("150=0|11=a")
+        assert len((await algos.call("ListParents")).parents) == 1
+
+
+async def test_such_a_parent_is_not_rejected_while_the_algos_service_is_down(tmp_path, monkeypatch):
+    is_stuck = hang_first_submission(monkeypatch, has_arrived=True)
+    find_service, failures = AsyncClient.service, count()
+
+    async def find_late(client, name, *arguments):
+        if name == "algos" and is_stuck.is_set() and next(failures) < 2:
+            raise UnavailableError(Fault("UNAVAILABLE", "NO_SERVICE", "algos is not running"))
+        return await find_service(client, name, *arguments)
+
+    async with venue(tmp_path, "fix") as v:
+        algos, fix = await start_algos(v), await trader(v)
+        fix.send(PARENT + "a")
+        await eventually(is_stuck.is_set)
+        monkeypatch.setattr(AsyncClient, "service", find_late)
+        await v.crash("fix")
+        await (await fix.logon()).expect("150=0|11=a")
+        assert next(failures) > 2
         assert len((await algos.call("ListParents")).parents) == 1
 
 

@@ -18,6 +18,7 @@ from exchange.client import (
     InvalidRequestError,
     NotFoundError,
     OutcomeUnknownError,
+    OverloadedError,
     PermissionDeniedError,
     RefusedError,
     UnavailableError,
@@ -78,6 +79,7 @@ class ParentOrderHandler(FixRequestHandler):
         self.notes = stored_parents(peer.journal)
         self._by_name: dict[str, int] = {}
         self._index_names()
+        self._left_over = set(peer.journal.unanswered)  # by earlier connections
         self._turn = asyncio.Lock()
         self._today = ""
         self._follower: asyncio.Task[object] | None = None
@@ -118,28 +120,43 @@ class ParentOrderHandler(FixRequestHandler):
     async def handle(self, message: FixMessage) -> None:
         """Submit, amend, pause or cancel a parent order, or report its status."""
         async with self._turn:
-            await self._require_recovery()
-            key, kind = self._find(message), message[35]
-            if key and self.notes[key].request:
-                await self._look_for_start(key)
-                key = self._find(message)
-                if key and kind == "D":  # The order was sent again, and has now been acknowledged.
-                    self.peer.journal.unanswered.pop(message.raw, None)
-                    return
-            if not key and kind == "D":
-                await self._submit(message)
-            elif not key:
-                raise RefusalError("there is no such parent order", REJECT_REASON_UNKNOWN_ORDER)
-            elif kind == "H" or (message.get(97) == "Y" and message[11] in self._by_name):
-                await self._refresh(key)
-                self._reporter.send_status(key, (790, message.get(790)))
-            elif message[11] in self._by_name:
-                raise RefusalError(
-                    "this ClOrdID (11) was already used", REJECT_REASON_DUPLICATE_CL_ORD_ID
-                )
-            else:
-                await self._change(key, message)
-            self.peer.journal.unanswered.pop(message.raw, None)
+            while True:
+                try:
+                    return await self._handle(message)
+                except UnavailableError, OverloadedError:
+                    if not self._may_have_started(message):
+                        raise
+                await asyncio.sleep(POLL_S)
+
+    def _may_have_started(self, message: FixMessage) -> bool:
+        """Whether an earlier connection may have submitted this order. No outage rejects it."""
+        if message[35] != "D" or message.raw not in self._left_over:
+            return False
+        return self.peer.ctx.home.is_down or self._reporter.records.has(_date(message), message[11])
+
+    async def _handle(self, message: FixMessage) -> None:
+        await self._require_recovery()
+        key, kind = self._find(message), message[35]
+        if key and self.notes[key].request:
+            await self._look_for_start(key)
+            key = self._find(message)
+            if key and kind == "D":  # The order was sent again, and has now been acknowledged.
+                self.peer.journal.unanswered.pop(message.raw, None)
+                return
+        if not key and kind == "D":
+            await self._submit(message)
+        elif not key:
+            raise RefusalError("there is no such parent order", REJECT_REASON_UNKNOWN_ORDER)
+        elif kind == "H" or (message.get(97) == "Y" and message[11] in self._by_name):
+            await self._refresh(key)
+            self._reporter.send_status(key, (790, message.get(790)))
+        elif message[11] in self._by_name:
+            raise RefusalError(
+                "this ClOrdID (11) was already used", REJECT_REASON_DUPLICATE_CL_ORD_ID
+            )
+        else:
+            await self._change(key, message)
+        self.peer.journal.unanswered.pop(message.raw, None)
 
     def refuse(self, message: FixMessage, error: RefusalError) -> None:
         """Reject a request."""
@@ -179,7 +196,7 @@ class ParentOrderHandler(FixRequestHandler):
             instrument = await self.peer.instrument(message)
             choice({instrument.currency: 0}, 15, message.get(15, instrument.currency))
             symbol = instrument.symbol
-        terms, date = _terms(message), message.get(122, message[52])[:8]
+        terms, date = _terms(message), _date(message)
         if message.get(18):
             raise RefusalError("ExecInst (18) applies to a parent order only in a replace")
         request = pb.SubmitParentRequest(
@@ -204,13 +221,16 @@ class ParentOrderHandler(FixRequestHandler):
             request=request.SerializeToString(),
         )
         records = self._reporter.records
-        is_covered = await self._executions.checkpoints.cover(self.peer.ctx.home)
-        if not (is_covered and await records.write(note)):
-            raise RefusalError("not entered: the exchange could not record the order")
+        is_recorded = self._may_have_started(message)
+        if not is_recorded:
+            is_covered = await self._executions.checkpoints.cover(self.peer.ctx.home)
+            if not (is_covered and await records.write(note)):
+                raise RefusalError("not entered: the exchange could not record the order")
         try:
             parent = await self._start(request)
-        except RefusalError, ClientError:
-            await records.delete(records.key_of(note))
+        except (RefusalError, ClientError) as error:
+            if not (is_recorded and isinstance(error, UnavailableError | OverloadedError)):
+                await records.delete(records.key_of(note))
             raise
         draft = ReportDraft(self.peer, note)
         draft.add_start(parent)
@@ -296,6 +316,7 @@ class ParentOrderHandler(FixRequestHandler):
     async def _call(self, method: str, request: object) -> Any:
         """Call the algos service. Once a command may have arrived, retry until it is answered."""
         is_unknown = False
+        is_retry = False
         while True:
             try:
                 api = await self.peer.client.service("algos", AlgoServiceStub)
@@ -304,6 +325,10 @@ class ParentOrderHandler(FixRequestHandler):
             except OutcomeUnknownError, UnavailableError:
                 if not is_unknown:
                     raise
+            except OverloadedError:
+                if not is_retry:
+                    raise
+            is_retry = True
             await asyncio.sleep(POLL_S)
 
     async def _follow(self) -> None:
@@ -343,6 +368,11 @@ class ParentOrderHandler(FixRequestHandler):
 def _reported_part(parent: pb.ParentOrder) -> pb.ParentOrder:
     """A parent without the values whose change causes no report."""
     return changed(parent, working_qty="", note="")
+
+
+def _date(message: FixMessage) -> str:
+    """The UTC day on which a request was first sent."""
+    return message.get(122, message[52])[:8]
 
 
 def _is_routed(message: FixMessage) -> bool:
