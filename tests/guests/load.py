@@ -183,7 +183,7 @@ async def main(desk_address, endpoints):
             load.repeat("rest", load.rest_order, 0.2),
             load.repeat("fix", load.fix_order, 0.2),
             load.repeat("history", load.read_history, 1),
-            load.repeat("payout", load.payout, 2),
+            load.repeat("payout", load.payout, 4),  # an account may withdraw 200 times a day
             load.repeat("sign-up", load.sign_up, 4),
         )
     await asyncio.sleep(3)  # the last withdrawal's outcome is booked after the custodian's answer
