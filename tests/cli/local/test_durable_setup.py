@@ -22,6 +22,7 @@ UNFLUSHED = re.compile(
     r"\.(write_text|write_bytes|touch|mkdir|makedirs|rename)\(|shutil\.(copy|move)|open\(.*\"[wx]"
 )
 EXEMPT = {
+    "deployment/commit_gate.py": ["new.open"],  # runs without this package, and flushes by itself
     "local/demo/past_days.py": ["str(lag_ns)"],
     "local/up/detached.py": ["log_path"],
     "local/host_files.py": ["copytree(authority, copy)"],
