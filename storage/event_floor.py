@@ -1,7 +1,8 @@
 """The event below which a node has pruned on purpose.
 
 A history that begins above it has a gap, such as a peer's snapshot leaves, and the node copies the
-missing events. One that begins at it is as long as this node's retention wants, or as any peer's.
+missing events. One that begins at it is as long as this node's retention wants, or as that of a
+peer which lacks nothing.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from typing import Final
 from storage.meta import LmdbMeta
 
 EVENT_FLOOR_KEY: Final = "event_floor"
+ADOPTED_FLOOR_KEY: Final = "event_floor_adopted"
 
 
 class EventFloor:
@@ -26,6 +28,11 @@ class EventFloor:
         self._raising = threading.Lock()
         self.seq = int(meta.get(EVENT_FLOOR_KEY) or 1)
 
+    @property
+    def proven_seq(self) -> int:
+        """The floor; but 1 while it is an adopted one, which may hide the gap of a rebuild."""
+        return 1 if self.seq == int(self._meta.get(ADOPTED_FLOOR_KEY) or 0) else self.seq
+
     def adopt(self, first_seq: int) -> None:
         """Record the floor of a directory that has none, at its first event; 0 = it has no event.
 
@@ -34,7 +41,8 @@ class EventFloor:
         """
         if self._meta.get(EVENT_FLOOR_KEY) is None:
             self.seq = max(first_seq, 1)
-            self._meta.put_many({EVENT_FLOOR_KEY: b"%d" % self.seq})
+            value = b"%d" % self.seq
+            self._meta.put_many({EVENT_FLOOR_KEY: value, ADOPTED_FLOOR_KEY: value})
 
     def raise_to(self, seq: int) -> None:
         """Give up the events below `seq`. Call it before deleting them. Durable on return."""

@@ -10,7 +10,7 @@ continues where it was, and any peer can supply the next page. The transport is 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import NamedTuple
 
 import msgspec
@@ -32,10 +32,6 @@ class _Survey(NamedTuple):
     silent: frozenset[str]
 
 
-def _never(_peer: str) -> bool:
-    return False
-
-
 class EventCopier:
     """Finds the peers with a longer event history, and fetches the events that this node lacks.
 
@@ -45,7 +41,7 @@ class EventCopier:
 
     Readers wait for such a peer without a time limit, because one that is sent past an event never
     gets it. They stop once this node has as much as a peer that lacks nothing, since retention has
-    pruned what is older, or once an operator gives the silent peer up.
+    pruned what is older.
 
     Attributes:
         problems: why the last `fetch` got nothing from a peer that has the events, by peer.
@@ -68,7 +64,7 @@ class EventCopier:
         """The peers that hold older events, or may."""
         return [*self.longer_peers(first_seq), *self.unknown_peers()]
 
-    def awaited_peers(self, first_seq: int, is_given_up: Callable[[str], bool]) -> dict[str, int]:
+    def awaited_peers(self, first_seq: int) -> dict[str, int]:
         """The peers whose older events readers should wait for, each with its oldest event."""
         ranges, silent = self._peers
         is_as_long_as_a_whole_peer = any(
@@ -78,18 +74,18 @@ class EventCopier:
             name: held.first_seq if held else 1
             for name, held in ranges.items()
             if held is None or 0 < held.first_seq < first_seq
-            if name not in silent or not (is_as_long_as_a_whole_peer or is_given_up(name))
+            if not (name in silent and is_as_long_as_a_whole_peer)
         }
 
-    def expected_from(self, first_seq: int, is_given_up: Callable[[str], bool] = _never) -> int:
+    def expected_from(self, first_seq: int) -> int:
         """The oldest event for which a reader should wait; `first_seq` if there is none."""
-        return min([first_seq, *self.awaited_peers(first_seq, is_given_up).values()])
+        return min([first_seq, *self.awaited_peers(first_seq).values()])
 
     def is_complete(self, first_seq: int) -> bool:
-        """Whether there is nothing left to copy, without giving any peer up."""
+        """Whether there is nothing left to copy."""
         ranges, silent = self._peers
         has_whole_peer = any(held and held.is_whole for held in ranges.values())
-        return (has_whole_peer or not silent) and not self.awaited_peers(first_seq, _never)
+        return (has_whole_peer or not silent) and not self.awaited_peers(first_seq)
 
     def fetch(self, first_seq: int, peers: Mapping[str, Ask]) -> EventPage | None:
         """The events just before `first_seq`, from the first of `peers` that can supply them."""

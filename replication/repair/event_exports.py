@@ -37,7 +37,7 @@ class EventExports:
 
     Args:
         listings: gives `EventPage.listings`.
-        floor: gives the first event that this node wants to keep.
+        floor: gives the event below which this node is known to lack none that retention keeps.
         page_bytes, part_bytes: 0 = PAGE_BYTES and PART_BYTES.
     """
 

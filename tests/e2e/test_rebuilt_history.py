@@ -192,13 +192,15 @@ async def test_readers_wait_for_the_only_copy_of_events_until_it_is_given_up(tmp
             await cluster.stop("n1")
         await cluster.in_sync("n2", "n3")
         core = (await cluster.primary()).core
-        lacking_seq = min(cluster.data(name).core.first_seq for name in ("n2", "n3")) - 1
+        first_seq = min(cluster.data(name).core.first_seq for name in ("n2", "n3"))
+        lacking_seq = first_seq - 1
         async with AsyncClient(cluster.leading().endpoint, operator="test") as client:
             await client.fence_node("n1", reason="an upgrade")
             with pytest.raises(NotServing, match="is copying the events before"):
                 core.feeds.history.refuse_start(lacking_seq)
-            await eventually(lambda: "record put history.given_up" in core.alarms.text_of("events"))
-            await client.put_record("history.given_up", "n1", b"its disk is lost")
+            advice = f"`exctl record put history.given_up {first_seq} REASON`"
+            await eventually(lambda: advice in core.alarms.text_of("events"))
+            await client.put_record("history.given_up", str(first_seq), b"n1's disk is lost")
         await eventually(lambda: not core.alarms.text_of("events"), lambda: core.alarms.texts)
         with pytest.raises(HistoryGone):
             core.feeds.history.refuse_start(lacking_seq)
@@ -245,11 +247,11 @@ async def test_a_node_copies_once_its_peer_is_upgraded(tmp_path):
             await first_page(rebuilt, kept_from, timeout_s=1)
         await processes.said(rebuilt, "it is down, or runs release 0.5.0 or older")
 
-        peer.stop()
-        peer.serve_with(SERVE)
-        peer.start()
-        assert await first_page(rebuilt, kept_from)
-        assert await oldest_seq(rebuilt) == kept_from
+        for name, first_seq in ("n2", kept_from), ("dr", 1):  # The DR node has pruned nothing.
+            cluster.processes[name].stop()
+            cluster.processes[name].serve_with(SERVE)
+            cluster.processes[name].start()
+            assert await first_page(rebuilt, first_seq)
         await eventually(lambda: has_no_alarm(rebuilt))
 
 

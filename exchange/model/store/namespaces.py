@@ -129,8 +129,8 @@ DISMISSED_CLAIMS = _add("history.dismissed", "exctl", OPAQUE)
 """Under a client's name: why its positions raise no `WENT_BACK_IN_TIME_CLIENT`. Delete it once the
 client is corrected."""
 GIVEN_UP_EVENTS = _add("history.given_up", "exctl", OPAQUE)
-"""Under a node's name: why readers no longer wait for the events that only it has. It counts while
-that node is down, and not for nodes that are rebuilt later."""
+"""Under an event's number: why readers do not wait at a rebuilt node whose copy of older events
+stands still there. The alarm `events` has the number."""
 FORMER_TERMS = _add("instrument.former", "node", SKIPPED)
 """If unreadable, earlier trades, order reports, finished orders and ledger entries are refused,
 until it is [repaired](../back-office/former-terms.md#repairing-a-record). A Kafka sink with earlier

@@ -36,8 +36,8 @@ SPARE_BYTES: Final = 128 << 20
 
 LACKING: Final = "this node's event history is shorter than its peers': it lacks {}, and {}"
 HOLDING: Final = (
-    ". Members that resume from there wait. If a peer is lost for good, "
-    f"`exctl record put {GIVEN_UP_EVENTS} NODE REASON` gives up its events"
+    ". Members that resume from there wait. If those events are lost for good, give them up with "
+    "`exctl {shard}record put {namespace} {first_seq} REASON`"
 )
 
 
@@ -74,7 +74,7 @@ class EventFiller:
         self._copier = EventCopier(peers())
         self._repair: PeerRepair | None = None
         self._history: EventIndex[Any] | None = None
-        self._directory: Directory | None = None
+        self._directory = Directory()
         self._changed = asyncio.Event()
         self._storing = asyncio.Lock()
 
@@ -133,15 +133,13 @@ class EventFiller:
         return history.first_seq > self.floor.seq
 
     def _expected_from(self, first_seq: int) -> int:
-        is_given_up = partial(self._is_given_up, first_seq)
-        return max(self._copier.expected_from(first_seq, is_given_up), self.floor.seq)
+        if self._is_given_up(first_seq):
+            return first_seq
+        return max(self._copier.expected_from(first_seq), self.floor.seq)
 
-    def _is_given_up(self, first_seq: int, peer: str) -> bool:
-        """A record from before this node's first event was meant for an earlier loss."""
-        directory = self._directory
-        return (
-            directory is not None and directory.records.version(GIVEN_UP_EVENTS, peer) >= first_seq
-        )
+    def _is_given_up(self, first_seq: int) -> bool:
+        """The record names the event and no node, so it cannot count for a later loss."""
+        return bool(self._directory.records.version(GIVEN_UP_EVENTS, str(first_seq)))
 
     async def _copy_page(self, repair: PeerRepair, history: EventIndex[Any]) -> bool:
         """Copy the next page, if one is wanted and to be had, and report what is left."""
@@ -188,7 +186,7 @@ class EventFiller:
         """A peer that only may have older events is no cause for alarm until a reader waits."""
         copier = self._copier
         first_seq = history.first_seq
-        awaited = copier.awaited_peers(first_seq, partial(self._is_given_up, first_seq))
+        awaited = {} if self._is_given_up(first_seq) else copier.awaited_peers(first_seq)
         longer = [name for name in copier.longer_peers(first_seq) if name in awaited]
         if longer and not problem:  # without the position, which would log each page
             return LACKING.format(f"some of {' and '.join(longer)}", "is copying them")
@@ -197,7 +195,11 @@ class EventFiller:
             return ""
         problem = problem or f"{' and '.join(awaited)}: it is down, or runs release 0.5.0 or older"
         text = LACKING.format(f"those before {first_seq}", f"cannot copy them: {problem}")
-        return text + HOLDING if is_holding else text
+        if is_holding:
+            own = self._directory.shards.own
+            shard = f"--shard {own} " if own else ""
+            text += HOLDING.format(shard=shard, namespace=GIVEN_UP_EVENTS, first_seq=first_seq)
+        return text
 
     # The repair thread, as all that follows.
     def _fetch(

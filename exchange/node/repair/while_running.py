@@ -92,7 +92,9 @@ class PeerRepair:
         self._whole_log = JournalWithArchive(data)
         self._exports = SegmentExports(data)
         self._events = EventExports(
-            data.events, partial(stored_listings, data.events), lambda: EventFloor(data.meta).seq
+            data.events,
+            partial(stored_listings, data.events),
+            lambda: EventFloor(data.meta).proven_seq,
         )
         self._links, self._voters = links, voters
         self._backoff = FetchBackoff()

@@ -65,21 +65,14 @@ def test_readers_wait_for_what_a_peer_has_or_may_have(other, expected, longer, u
     assert (copier.longer_peers(20), copier.unknown_peers()) == (longer, unknown)
 
 
-def test_a_peer_that_went_down_is_awaited_until_it_is_given_up():
+def test_a_peer_that_went_down_is_awaited():
     copier = EventCopier(["a"])
     assert copier.fetch(20, {"a": peer(5, 30)})
     assert copier.fetch(18, {"a": down}) is None
     assert copier.problems == {"a": "it is down"}
     assert copier.expected_from(18) == 5
-    assert copier.expected_from(18, "a".__eq__) == 18
     assert not copier.is_complete(18)
     assert copier.longer_peers(18) == ["a"]
-
-
-def test_a_peer_that_answers_is_awaited_although_it_was_given_up():
-    copier = EventCopier(["a"])
-    assert copier.fetch(20, {"a": peer(5, 30)})
-    assert copier.expected_from(18, "a".__eq__) == 5
 
 
 @pytest.mark.parametrize("silent", [down, release_5])
