@@ -23,7 +23,7 @@ class CopyError(Exception):
 
 
 class _Survey(NamedTuple):
-    """What each peer has last said, if anything, and which peers are silent.
+    """What each peer has last said, if anything, and which have not answered the last question.
 
     It is replaced whole, because other threads read it.
     """
@@ -36,12 +36,12 @@ class EventCopier:
     """Finds the peers with a longer event history, and fetches the events that this node lacks.
 
     One thread at a time may call `fetch`; any may call the rest. `first_seq` is always the oldest
-    event that this node has, or its next one. A *silent* peer has not answered the last question,
-    or runs a release that does not serve events. If it has never answered, it may have all events.
+    event that this node has, or its next one.
 
-    Readers wait for such a peer without a time limit, because one that is sent past an event never
-    gets it. They stop once this node has as much as a peer that lacks nothing, since retention has
-    pruned what is older.
+    Readers wait for a peer's older events without a time limit, because one that is sent past an
+    event never gets it. A peer that has never answered, or whose release serves no events, may have
+    all. They wait for that one only until this node has as much as a peer that lacks nothing, since
+    retention has pruned what is older.
 
     Attributes:
         problems: why the last `fetch` got nothing from a peer that has the events, by peer.
@@ -66,16 +66,13 @@ class EventCopier:
 
     def awaited_peers(self, first_seq: int) -> dict[str, int]:
         """The peers whose older events readers should wait for, each with its oldest event."""
-        ranges, silent = self._peers
-        is_as_long_as_a_whole_peer = any(
-            held and held.is_whole and held.first_seq >= first_seq for held in ranges.values()
-        )
-        return {
-            name: held.first_seq if held else 1
-            for name, held in ranges.items()
-            if held is None or 0 < held.first_seq < first_seq
-            if not (name in silent and is_as_long_as_a_whole_peer)
+        known = {name: held for name, held in self._peers.ranges.items() if held}
+        awaited = {
+            name: held.first_seq for name, held in known.items() if 0 < held.first_seq < first_seq
         }
+        if not any(held.is_whole and held.first_seq >= first_seq for held in known.values()):
+            awaited |= dict.fromkeys(self.unknown_peers(), 1)
+        return awaited
 
     def expected_from(self, first_seq: int) -> int:
         """The oldest event for which a reader should wait; `first_seq` if there is none."""

@@ -76,12 +76,20 @@ def test_a_peer_that_went_down_is_awaited():
 
 
 @pytest.mark.parametrize("silent", [down, release_5])
-def test_nobody_waits_for_a_silent_peer_beyond_what_retention_keeps_on_another(silent):
+def test_nobody_waits_for_an_unknown_peer_beyond_what_retention_keeps_on_another(silent):
     copier = EventCopier(["a", "b"])
     peers = {"a": peer(16, 30, floor=16), "b": silent}
     assert copier.fetch(18, peers)
     assert (copier.expected_from(18), copier.is_complete(18)) == (1, False)
     assert (copier.expected_from(16), copier.is_complete(16)) == (16, True)
+
+
+def test_a_missed_answer_does_not_end_the_copy_from_a_longer_peer():
+    copier = EventCopier(["a", "b"])
+    whole = peer(16, 30, floor=16)
+    assert copier.fetch(18, {"a": whole, "b": peer(5, 30)})
+    assert copier.fetch(16, {"a": whole, "b": down}) is None
+    assert (copier.expected_from(16), copier.is_complete(16)) == (5, False)
 
 
 def test_an_empty_peer_proves_nothing_about_retention():
