@@ -377,7 +377,7 @@ MUTANTS: dict[str, Mutant] = {
             "gone-while-copied",
             "a primary calls events gone that it is still copying",
             ((EventIndex, "expected_first_seq", EventIndex.first_seq),),
-            first_seed=REPORT_SEEDS.start,
+            first_seed=REPORT_SEEDS.start + 50,  # Few seeds read during a copy.
         ),
         Mutant(
             "grant-outlasts-promise",

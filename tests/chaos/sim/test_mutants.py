@@ -33,7 +33,7 @@ def test_a_known_bug_is_found(name: str) -> None:
     raise AssertionError(f"mutant {name!r} survived {SEEDS_MAX} seeds")
 
 
-@pytest.mark.parametrize(("name", "seed"), [("joiner-lacks-one", 2), ("no-append-digest", 3)])
+@pytest.mark.parametrize(("name", "seed"), [("joiner-lacks-one", 4), ("no-append-digest", 3)])
 def test_a_seed_holds_only_without_its_bug(name: str, seed: int) -> None:
     mutant = MUTANTS[name]
     skip_unless_runnable(mutant)
