@@ -160,7 +160,8 @@ def _replace(path: Path, text: str, *, is_durable: bool) -> None:
 def main(patroni_config: str, override: str) -> None:
     """Run until killed. A problem is logged once, and the step is retried."""
     patroni = json.loads(Path(patroni_config).read_bytes())
-    etcd, gate = Etcd(patroni), CommitGate(patroni, Path(override))
+    etcd = Etcd(patroni)
+    gate = CommitGate(patroni, Path(override))
 
     def decide() -> None:
         gate.decide(*etcd.read("config", "sync"))

@@ -133,7 +133,8 @@ class QuietRangeScanner:
 
     async def _scan(self, member: str, ranges: dict[str, QuietRange]) -> None:
         """Read the member's reports once for all of its sessions, and store the results."""
-        shard, store = self._shard, self._store
+        shard = self._shard
+        store = self._store
         loads = shard.loads
         start_seq = min(quiet.end_seq for quiet in ranges.values())
         activity = None
@@ -162,7 +163,8 @@ class QuietRangeScanner:
     async def _read(self, member: str, after_seq: int) -> _Activity:
         client = self._shard.client
         end_seq = await newest_seq(client, member)
-        activity, row_count = _Activity(), 0
+        activity = _Activity()
+        row_count = 0
         async with aclosing(client.execution_pages(after_seq + 1, member=member)) as pages:
             async for page in pages:
                 for report in page.reports:

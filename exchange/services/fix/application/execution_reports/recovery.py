@@ -130,7 +130,8 @@ class SessionRecovery:
         replay = self.replays[shard.number]
         if not replay.is_announced:
             self.replays.put(shard.number, replay._replace(is_announced=True))
-            first_seq, last_seq = replay.start_seq + 1, replay.end_seq
+            first_seq = replay.start_seq + 1
+            last_seq = replay.end_seq
             recovery_news.repeated(
                 self._peer, shard, first_seq, last_seq, is_partial=replay.is_partial
             )

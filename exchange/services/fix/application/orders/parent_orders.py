@@ -136,7 +136,8 @@ class ParentOrderHandler(FixRequestHandler):
 
     async def _handle(self, message: FixMessage) -> None:
         await self._require_recovery()
-        key, kind = self._find(message), message[35]
+        key = self._find(message)
+        kind = message[35]
         if key and self.notes[key].request:
             await self._look_for_start(key)
             key = self._find(message)
@@ -196,7 +197,8 @@ class ParentOrderHandler(FixRequestHandler):
             instrument = await self.peer.instrument(message)
             choice({instrument.currency: 0}, 15, message.get(15, instrument.currency))
             symbol = instrument.symbol
-        terms, date = _terms(message), _date(message)
+        terms = _terms(message)
+        date = _date(message)
         if message.get(18):
             raise RefusalError("ExecInst (18) applies to a parent order only in a replace")
         request = pb.SubmitParentRequest(
@@ -288,7 +290,8 @@ class ParentOrderHandler(FixRequestHandler):
             ).parent
             exec_type = "4" if parent.state == "canceled" else "6"
         else:
-            parent, exec_type = await self._replace(last.parent_id, note.terms, message), "5"
+            parent = await self._replace(last.parent_id, note.terms, message)
+            exec_type = "5"
         draft = ReportDraft(self.peer, note)
         draft.add_answer(exec_type, parent, message[11])
         await self._publish(key, draft)
