@@ -86,18 +86,26 @@ def archive_segment(journal: LmdbJournal | MemoryJournal, directory: Path, befor
     first = journal.first_index
     if first >= before:
         return before
+    return _ensure_segment(journal, directory, first, before, REASON)
+
+
+def _ensure_segment(
+    journal: LmdbJournal | MemoryJournal, directory: Path, first: int, before: int, reason: str
+) -> int:
+    """As `archive_segment`, for the entries from `first`."""
     if last := _last_of_existing(journal, directory, first):
         return min(last + 1, before)
-    _remove_partial_files(directory)
+    for left in glob(directory, f"*{PARTIAL}"):
+        left.unlink()
     try:
-        return export_segment(journal, directory, first, before)
+        return export_segment(journal, directory, first, before, reason)
     except CorruptionError:
         if not isinstance(journal, LmdbJournal):
             raise
         stop = next(filterfalse(journal.sound_record, range(first, before)), first)
         if stop == first:
             raise
-    return export_segment(journal, directory, first, stop)
+    return export_segment(journal, directory, first, stop, reason)
 
 
 def export_segment(
@@ -138,22 +146,15 @@ def export_sound_entries(
         CorruptionError: a segment cannot be read back.
         DiskFaultError: a segment could not be written.
     """
-    _remove_partial_files(directory)
     first = journal.first_index
     while first < before:
         yield first
-        if last := _last_of_existing(journal, directory, first):
-            first = last + 1
-            continue
         try:
-            first = export_segment(journal, directory, first, before, reason)
+            first = _ensure_segment(journal, directory, first, before, reason)
         except CorruptionError:
-            damaged = next(filterfalse(journal.sound_record, range(first, before)), None)
-            if damaged is None:
+            if journal.sound_record(first):
                 raise
-            if damaged > first:
-                export_segment(journal, directory, first, damaged, reason)
-            first = next(filter(journal.sound_record, range(damaged, before)), before) + 1
+            first = next(filter(journal.sound_record, range(first, before)), before) + 1
 
 
 def _last_of_existing(journal: LmdbJournal | MemoryJournal, directory: Path, index: int) -> int:
@@ -163,11 +164,6 @@ def _last_of_existing(journal: LmdbJournal | MemoryJournal, directory: Path, ind
             flush_segment(path)  # its writer may have died before flushing the directory
             return last
     return 0
-
-
-def _remove_partial_files(directory: Path) -> None:
-    for left in glob(directory, f"*{PARTIAL}"):
-        left.unlink()
 
 
 class ArchiveChild:

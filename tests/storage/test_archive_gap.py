@@ -5,7 +5,14 @@ from __future__ import annotations
 import pytest
 
 from storage import archive
-from storage.archive import archive_log, archive_segment, prune, scan_all
+from storage.archive import (
+    archive_log,
+    archive_segment,
+    archived,
+    export_sound_entries,
+    prune,
+    scan_all,
+)
 from storage.archive_gap import gaps, write_gap
 from storage.data_directory import DataDirectory
 from storage.encryption.files import decrypted
@@ -59,6 +66,23 @@ def test_a_segment_from_before_the_damage_still_counts(data, lost, monkeypatch):
     damage(data, [lost])
     list(archive_log(data, 30, skip_damaged=True))
     assert list(scan_all(data.journal, data.archive_path, 1, 141)) == entries(1, 140)
+
+
+@pytest.mark.parametrize(
+    ("lost", "spans"),
+    [
+        ([], [(1, 29)]),
+        ([1], [(3, 29)]),
+        ([7, 8, 9], [(1, 6), (11, 29)]),
+        ([7, 9, 28], [(1, 6), (11, 27)]),
+        ([29], [(1, 28)]),
+    ],
+)
+def test_an_export_goes_on_behind_damage_and_writes_nothing_twice(data, lost, spans):
+    damage(data, lost)
+    for _ in range(2):
+        list(export_sound_entries(data.journal, data.quarantine_path, 30, "kept"))
+        assert [(first, last) for first, last, _ in archived(data.quarantine_path)] == spans
 
 
 def test_a_damaged_gap_file_is_reported(data):
