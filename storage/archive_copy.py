@@ -119,10 +119,8 @@ def read_digests(
 
 
 def _digests_in(segment: Segment) -> Iterator[tuple[int, bytes]]:
-    digest = segment.previous_chain_digest
-    yield segment.first_index - 1, digest
-    for index, entry in segment.entries:
-        digest = next_chain_digest(digest, entry)
+    yield segment.first_index - 1, segment.previous_chain_digest
+    for index, digest, _ in segment.records():
         yield index, digest
 
 

@@ -78,6 +78,13 @@ class Segment(SegmentHeader):
     entries: tuple[tuple[int, bytes], ...]
     last_chain_digest: bytes
 
+    def records(self) -> Iterator[tuple[int, bytes, bytes]]:
+        """Each entry's index, its chain digest, and the entry."""
+        digest = self.previous_chain_digest
+        for index, entry in self.entries:
+            digest = next_chain_digest(digest, entry)
+            yield index, digest, entry
+
 
 def check_removable(first_removed: int, first_index: int, committed: int) -> None:
     """Raise ValueError if `first_removed` is before the start of the log or is committed.

@@ -60,10 +60,7 @@ class LocalArchive:
             if first <= index <= last and not records:
                 span = range(first, last + 1)
                 with suppress(CorruptionError, FileNotFoundError):  # or moved to S3 meanwhile
-                    segment = read_segment(path, self._cipher)
-                    digest = segment.previous_chain_digest
-                    for at, entry in segment.entries:
-                        digest = next_chain_digest(digest, entry)
+                    for at, digest, entry in read_segment(path, self._cipher).records():
                         records[at] = LogRecord(digest, entry)
         return span, records
 
