@@ -23,13 +23,13 @@ class CopyError(Exception):
 
 
 class _Survey(NamedTuple):
-    """What each peer has last said, if anything, and which have not answered the last question.
+    """What each peer has last said, if anything, and whether all answered the last question.
 
     It is replaced whole, because other threads read it.
     """
 
     ranges: dict[str, EventsPart | None]
-    silent: frozenset[str]
+    have_all_answered: bool
 
 
 class EventCopier:
@@ -49,12 +49,11 @@ class EventCopier:
 
     def __init__(self, peers: list[str]) -> None:
         self.problems: dict[str, str] = {}
-        self._peers = _Survey(dict.fromkeys(peers), frozenset(peers))
+        self._peers = _Survey(dict.fromkeys(peers), have_all_answered=not peers)
 
     def longer_peers(self, first_seq: int) -> list[str]:
         """The peers that have said that they hold older events."""
-        ranges = self._peers.ranges.items()
-        return [name for name, held in ranges if held and 0 < held.first_seq < first_seq]
+        return list(_beginning_before(first_seq, self._peers.ranges))
 
     def unknown_peers(self) -> list[str]:
         """The peers that have never answered."""
@@ -66,11 +65,11 @@ class EventCopier:
 
     def awaited_peers(self, first_seq: int) -> dict[str, int]:
         """The peers whose older events readers should wait for, each with its oldest event."""
-        known = {name: held for name, held in self._peers.ranges.items() if held}
-        awaited = {
-            name: held.first_seq for name, held in known.items() if 0 < held.first_seq < first_seq
-        }
-        if not any(held.is_whole and held.first_seq >= first_seq for held in known.values()):
+        ranges = self._peers.ranges
+        longer = _beginning_before(first_seq, ranges)
+        awaited = {name: held.first_seq for name, held in longer.items()}
+        known = filter(None, ranges.values())
+        if not any(held.is_whole and held.first_seq >= first_seq for held in known):
             awaited |= dict.fromkeys(self.unknown_peers(), 1)
         return awaited
 
@@ -80,9 +79,9 @@ class EventCopier:
 
     def is_complete(self, first_seq: int) -> bool:
         """Whether there is nothing left to copy."""
-        ranges, silent = self._peers
+        ranges, have_all_answered = self._peers
         has_whole_peer = any(held and held.is_whole for held in ranges.values())
-        return (has_whole_peer or not silent) and not self.awaited_peers(first_seq)
+        return (has_whole_peer or have_all_answered) and not self.awaited_peers(first_seq)
 
     def fetch(self, first_seq: int, peers: Mapping[str, Ask]) -> EventPage | None:
         """The events just before `first_seq`, from the first of `peers` that can supply them."""
@@ -111,8 +110,14 @@ class EventCopier:
             if reply and reply.events and not reply.events.problem:
                 answers[name] = reply.events
         ranges = {name: answers.get(name) or self._peers.ranges.get(name) for name in peers}
-        self._peers = _Survey(ranges, frozenset(peers.keys() - answers.keys()))
-        return {name: held for name, held in answers.items() if 0 < held.first_seq < first_seq}
+        self._peers = _Survey(ranges, have_all_answered=answers.keys() == peers.keys())
+        return _beginning_before(first_seq, answers)
+
+
+def _beginning_before(
+    first_seq: int, ranges: Mapping[str, EventsPart | None]
+) -> dict[str, EventsPart]:
+    return {name: held for name, held in ranges.items() if held and 0 < held.first_seq < first_seq}
 
 
 def _download(ask: Ask, before: int) -> EventPage:
