@@ -63,17 +63,25 @@ class AlgoServicer:
             raise invalid("request_id", f"must have 1 to {TEXT_MAX} characters")
         if len(request.source) > TEXT_MAX:
             raise invalid("source", f"must have at most {TEXT_MAX} characters")
-        instrument = await self._instrument(request.symbol)
+        instrument = await self._instrument(request.symbol, may_be_retired=True)
         account, given = await self._account(who, request.account), _given(request)
         request_key = _digest(who.member, who.account, request.request_id)
         digest = _digest(instrument.instrument_id, account, given)
-        volumes = await self._volumes(instrument, request.strategy, time.time_ns())
+        # What only a new parent needs must not fail a retry, whose parent may have traded.
+        obstacle = None
+        try:
+            await self._instrument(request.symbol)
+            volumes = await self._volumes(instrument, request.strategy, time.time_ns())
+        except ClientFault as fault:
+            obstacle = fault
         seq, today = await _present(self._ctx.shard_of(instrument.symbol))
         key, ticket = await self._holder(request_key)
         is_retry = ticket is not None
         if ticket is None and request.retry_only:
             raise ClientFault("NOT_FOUND", f"request_id {request.request_id!r} started no parent")
         if ticket is None:
+            if obstacle:
+                raise obstacle
             self._check_capacity(who.member, account)
             now = time.time_ns()
             parent = Parent(
@@ -307,12 +315,12 @@ class AlgoServicer:
         both = live | {child.id: child for child in done}
         return sorted(both.values(), key=lambda child: (len(child.id), child.id))[-(limit or 0) :]
 
-    async def _instrument(self, symbol: str) -> Instrument:
+    async def _instrument(self, symbol: str, *, may_be_retired: bool = False) -> Instrument:
         symbol = symbol.strip().upper()
         if self._ctx.directory.instrument_by_symbol(symbol) is None:
             await self._ctx.sync()
         found = self._ctx.directory.instrument_by_symbol(symbol)
-        if found is None or found.status != InstrumentStatus.ACTIVE:
+        if found is None or not (may_be_retired or found.status == InstrumentStatus.ACTIVE):
             raise ClientFault(
                 "UNKNOWN_SYMBOL", f"no active instrument has the symbol {symbol[:TEXT_MAX]!r}"
             )

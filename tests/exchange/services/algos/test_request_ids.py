@@ -8,7 +8,8 @@ from functools import partial
 
 import pytest
 
-from exchange.client import AsyncClient, OutcomeUnknownError, instrument
+from exchange.api.v1.common_pb2 import Instrument
+from exchange.client import AsyncClient, ClientError, OutcomeUnknownError, instrument
 from exchange.client.errors import Fault
 from exchange.model.store.namespaces import PARENTS
 from exchange.services.algos import servicer
@@ -46,6 +47,24 @@ async def test_a_fix_retry_finds_the_parent_of_the_previous_release(tmp_path):
         await v.admin.put_record(PARENTS, key, json.dumps(old).encode())
         await v.restart("algos")
         await (await session(v)).ask(ORDER.replace("35=D", "35=D|97=Y"), f"150=0|37={key}")
+
+
+async def test_a_retry_finds_its_parent_although_no_new_one_could_start(tmp_path):
+    async with venue(tmp_path, "algos", "marketdata") as v:
+        submit = partial(Algos(v.client("alice")).submit, "vwap", 5, duration="2h", limit="99")
+        key = await submit(request_id="first")
+
+        async def check(refusal):
+            assert await submit(request_id="first") == key
+            with pytest.raises(ClientError, match=refusal):
+                await submit(request_id="second")
+
+        await v.stop("marketdata")
+        await check("needs a volume curve")
+        await v.admin.close_session()
+        retired = Instrument(symbol="ABC", status="INSTRUMENT_STATUS_RETIRED")
+        await v.admin.update_instrument(retired, ["status"])
+        await check("no active instrument")
 
 
 async def test_fill_prices_are_exact(tmp_path):
