@@ -7,14 +7,12 @@ import time
 from collections import deque
 from contextlib import suppress
 
-from exchange.client import ClientError
 from exchange.errors import ClientFault
 from exchange.protocols.fix.codec import FixMessage
 from exchange.protocols.fix.tags import Tag
 from exchange.services.fix.application.execution_reports.shared_feeds import MemberFeedRegistry
 from exchange.services.fix.application.execution_reports.trade_capture import TradeCaptureHandler
 from exchange.services.fix.application.fields.staleness import age_of
-from exchange.services.fix.application.fields.values import RefusalError
 from exchange.services.fix.application.margin.margin_requests import MarginRequestHandler
 from exchange.services.fix.application.margin.positions import PositionReportHandler
 from exchange.services.fix.application.market.market_data import MarketDataHandler
@@ -144,19 +142,8 @@ class FixRequestDispatcher:
                 return False
             return self._orders.enter(message)
         except Exception as error:  # outermost: answered and logged
-            self._refuse(self._orders, message, error)
+            self._orders.refuse_for(message, error)
             return True
-
-    def _refuse(self, handler: FixRequestHandler, message: FixMessage, error: Exception) -> None:
-        if isinstance(error, RefusalError):
-            handler.refuse(message, error)
-        elif isinstance(error, ClientError):
-            handler.refuse(message, RefusalError(str(error)))
-        else:
-            # Even a bug gets an answer. Otherwise the request would stay stored, and would fail
-            # again at every logon.
-            self._peer.ctx.log.error("cannot handle %r", message.redacted(), exc_info=error)
-            handler.refuse(message, RefusalError("the gateway failed on this request"))
 
     async def run(self) -> None:
         """Serve the session until its connection closes."""
@@ -226,7 +213,7 @@ class FixRequestDispatcher:
                         try:
                             await handler.handle(message)
                         except Exception as error:  # outermost: answered and logged
-                            self._refuse(handler, message, error)
+                            handler.refuse_for(message, error)
                         break
             if connection.closed.is_set():
                 return

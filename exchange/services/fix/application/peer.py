@@ -334,6 +334,18 @@ class FixRequestHandler:
         reason = _UNKNOWN_SECURITY if is_unknown_symbol else _OTHER_REASON
         self.peer.session.business_reject(message, reason, str(error))
 
+    def refuse_for(self, message: FixMessage, error: Exception) -> None:
+        """Answer a request whose handling has raised any error."""
+        if isinstance(error, RefusalError):
+            self.refuse(message, error)
+        elif isinstance(error, ClientError):
+            self.refuse(message, RefusalError(str(error)))
+        else:
+            # Even a bug gets an answer. Otherwise the request would stay stored, and would fail
+            # again at every logon.
+            self.peer.ctx.log.error("cannot handle %r", message.redacted(), exc_info=error)
+            self.refuse(message, RefusalError("the gateway failed on this request"))
+
 
 async def newest_seq(client: AsyncClient, member: str) -> int:
     """The sequence number of the exchange's newest event. Staff must name a member."""

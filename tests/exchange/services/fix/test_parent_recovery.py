@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from itertools import count
+import time
+from types import SimpleNamespace
 
 import pytest
 
@@ -15,7 +16,7 @@ from exchange.model.store.namespaces import SESSION_SCOPES
 from exchange.model.venue.editions import NEWEST_EDITION
 from exchange.services.fix.application import parent_checkpoints
 from exchange.services.fix.application.execution_reports import checkpoint_writer
-from exchange.services.fix.application.orders import parent_reports
+from exchange.services.fix.application.orders import parent_orders, parent_queue, parent_reports
 from tests.exchange.services.algos.rig import Algos
 from tests.exchange.services.fix.rig import Trader, gateway_process
 from tests.exchange.services.fix.test_recovery import (
@@ -130,24 +131,70 @@ async def test_a_parent_that_a_crash_left_unanswered_is_acknowledged_however_lat
         assert len((await algos.call("ListParents")).parents) == 1
 
 
-async def test_such_a_parent_is_not_rejected_while_the_algos_service_is_down(tmp_path, monkeypatch):
-    is_stuck = hang_first_submission(monkeypatch, has_arrived=True)
-    find_service, failures = AsyncClient.service, count()
+def hide_algos(monkeypatch):
+    """No client finds the service until `is_over` is set on the result."""
+    find_service, outage = AsyncClient.service, SimpleNamespace(is_over=False, failures=0)
 
-    async def find_late(client, name, *arguments):
-        if name == "algos" and is_stuck.is_set() and next(failures) < 2:
+    async def find(client, name, *arguments):
+        if name == "algos" and not outage.is_over:
+            outage.failures += 1
             raise UnavailableError(Fault("UNAVAILABLE", "NO_SERVICE", "algos is not running"))
         return await find_service(client, name, *arguments)
 
+    monkeypatch.setattr(AsyncClient, "service", find)
+    monkeypatch.setattr(parent_queue, "PATIENCE_S", 0.01)
+    return outage
+
+
+@pytest.mark.parametrize("has_arrived", [True, False])
+@pytest.mark.parametrize("loses_disk", [False, True])
+async def test_a_parent_in_doubt_waits_for_the_algos_service_and_other_orders_do_not(
+    tmp_path, monkeypatch, has_arrived, loses_disk
+):
+    is_stuck = hang_first_submission(monkeypatch, has_arrived=has_arrived)
     async with venue(tmp_path, "fix") as v:
         algos, fix = await start_algos(v), await trader(v)
         fix.send(PARENT + "a")
         await eventually(is_stuck.is_set)
-        monkeypatch.setattr(AsyncClient, "service", find_late)
+        outage = hide_algos(monkeypatch)
+        if loses_disk:
+            await replace_disk(v, fix)
+            await (await fix.logon(reset=True)).expect(REPEATED)
+            fix.send(PARENT.replace("35=D", "35=D|97=Y") + "a")
+        else:
+            await v.crash("fix")
+            await fix.logon()
+        fix.send(CANCEL + "a")
+        await fix.ask(BID + "ordinary", "150=0|11=ordinary")
+        await fix.ask("35=F|55=ABC|54=1|11=d|41=ordinary", "150=4|41=ordinary")
+        await eventually(lambda: outage.failures > 2)
+        outage.is_over = True
+        await expect_each(fix, "150=0|11=a", "150=4|41=a")
+        await fix.expect_nothing_more()
+        assert [one.state for one in (await algos.call("ListParents")).parents] == ["canceled"]
+
+
+async def test_a_parent_that_is_not_in_doubt_is_rejected_in_an_outage(tmp_path, monkeypatch):
+    async with venue(tmp_path, "fix") as v:
+        await start_algos(v)
+        fix = await trader(v)
+        hide_algos(monkeypatch)
+        for order in (PARENT + "a", PARENT.replace("35=D", "35=D|97=Y") + "b"):
+            assert "not running" in (await fix.ask(order, "150=8"))[58]
+        assert not await parent_keys(v)
+
+
+async def test_a_parent_that_never_arrived_does_not_start_late(tmp_path, monkeypatch):
+    is_stuck = hang_first_submission(monkeypatch, has_arrived=False)
+    async with venue(tmp_path, "fix") as v:
+        algos, fix = await start_algos(v), await trader(v)
+        fix.send(PARENT + "a")
+        await eventually(is_stuck.is_set)
         await v.crash("fix")
-        await (await fix.logon()).expect("150=0|11=a")
-        assert next(failures) > 2
-        assert len((await algos.call("ListParents")).parents) == 1
+        monkeypatch.setattr(parent_orders, "time", SimpleNamespace(time=lambda: time.time() + 31))
+        await (await fix.logon()).expect("150=8|103=8|11=a")
+        assert not (await algos.call("ListParents")).parents
+        assert not await parent_keys(v)
 
 
 @pytest.mark.parametrize("has_arrived", [True, False])

@@ -23,6 +23,11 @@ def age_of(message: FixMessage, config: Config) -> float:
     return max(sent_ns - first_ns, 0) / 1e9
 
 
+def too_late_text(age_max_s: float) -> str:
+    """The rejection of a request that became stale while it waited in the gateway."""
+    return f"not entered: the request did not reach the exchange in {age_max_s:g} s"
+
+
 def check_age(message: FixMessage, config: Config) -> None:
     """Raise RefusalError if a request was stale when it was sent."""
     age_s = age_of(message, config)

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import re
+import time
 from typing import Any
 
 from exchange.api.v1 import algo_service_pb2 as pb
@@ -29,8 +31,9 @@ from exchange.protocols.fix.tags import Tag
 from exchange.services.fix.application.execution_reports import recovery_news
 from exchange.services.fix.application.execution_reports.rejects import reject
 from exchange.services.fix.application.execution_reports.tracker import ExecutionTracker
-from exchange.services.fix.application.fields.staleness import check_age
-from exchange.services.fix.application.fields.values import RefusalError, choice, required
+from exchange.services.fix.application.fields.staleness import check_age, too_late_text
+from exchange.services.fix.application.fields.values import STALE, RefusalError, choice, required
+from exchange.services.fix.application.orders.parent_queue import ParentRequestQueue
 from exchange.services.fix.application.orders.parent_reports import (
     ParentReporter,
     ReportDraft,
@@ -62,6 +65,7 @@ _PARAMETERS = (
     "passive",
 )
 _AMENDABLE = frozenset({"qty", "limit", "duration", "participation"})
+_OUTAGES = (UnavailableError, OverloadedError)
 
 
 class ParentOrderHandler(FixRequestHandler):
@@ -80,6 +84,7 @@ class ParentOrderHandler(FixRequestHandler):
         self._by_name: dict[str, int] = {}
         self._index_names()
         self._left_over = set(peer.journal.unanswered)  # by earlier connections
+        self._queue = ParentRequestQueue(peer, self._answer)
         self._turn = asyncio.Lock()
         self._today = ""
         self._follower: asyncio.Task[object] | None = None
@@ -114,23 +119,33 @@ class ParentOrderHandler(FixRequestHandler):
 
     def takes(self, message: FixMessage) -> bool:
         """New orders with a strategy, and whatever names a parent of this session."""
-        is_new = message[35] == "D" and (847 in message or _is_routed(message))  # noqa: PLR2004 - a tag
-        return is_new or bool(self.notes and self._find(message))
+        if _is_new_parent(message) or (self.notes and self._find(message)):
+            return True
+        return message[35] != "D" and self._queue.has(_named(message))
 
     async def handle(self, message: FixMessage) -> None:
         """Submit, amend, pause or cancel a parent order, or report its status."""
+        await self._queue.add(message)
+
+    async def _answer(self, message: FixMessage) -> None:
         async with self._turn:
             while True:
                 try:
-                    return await self._handle(message)
-                except UnavailableError, OverloadedError:
-                    if not self._may_have_started(message):
-                        raise
-                await asyncio.sleep(POLL_S)
+                    await self._handle(message)
+                except Exception as error:  # outermost: answered and logged
+                    if isinstance(error, _OUTAGES) and self._may_have_started(message):
+                        await asyncio.sleep(POLL_S)
+                        continue
+                    self.refuse_for(message, error)
+                return
 
     def _may_have_started(self, message: FixMessage) -> bool:
         """Whether an earlier connection may have submitted this order. No outage rejects it."""
-        if message[35] != "D" or message.raw not in self._left_over:
+        if message[35] != "D":
+            return False
+        if key := self._find(message):
+            return bool(self.notes[key].request)
+        if message.raw not in self._left_over and "Y" not in {message.get(43), message.get(97)}:
             return False
         return self.peer.ctx.home.is_down or self._reporter.records.has(_date(message), message[11])
 
@@ -144,7 +159,7 @@ class ParentOrderHandler(FixRequestHandler):
             if key and kind == "D":  # The order was sent again, and has now been acknowledged.
                 self.peer.journal.unanswered.pop(message.raw, None)
                 return
-        if not key and kind == "D":
+        if not key and _is_new_parent(message):
             await self._submit(message)
         elif not key:
             raise RefusalError("there is no such parent order", REJECT_REASON_UNKNOWN_ORDER)
@@ -182,16 +197,50 @@ class ParentOrderHandler(FixRequestHandler):
                 if note.date < today and note.has_ended:
                     self.notes.put(key, None)
             self._index_names()
-        return self._by_name.get(
-            message.get(41 if message[35] in "FG" else 11) or message.get(37, ""), 0
-        )
+        return self._by_name.get(_named(message), 0)
 
     def _check(self, message: FixMessage) -> None:
         check_age(message, self.peer.config)
         self.peer.policy.check(message, is_parent=True)
 
     async def _submit(self, message: FixMessage) -> None:
-        self._check(message)
+        """An order that may have started is rejected only if the algos service does not know it."""
+        age_max_s = self.peer.config.order_age_max_s
+        stale_at_s = self.peer.journal.unanswered.get(message.raw, time.time()) + age_max_s
+        refusal = RefusalError(too_late_text(age_max_s), STALE)
+        is_recorded = self._may_have_started(message)
+        try:
+            self._check(message)
+        except RefusalError as error:
+            if not is_recorded:
+                raise
+            refusal = error
+            stale_at_s = 0
+        note = await self._note_of(message)
+        request = pb.SubmitParentRequest.FromString(note.request)
+        records = self._reporter.records
+        if not is_recorded:
+            is_covered = await self._executions.checkpoints.cover(self.peer.ctx.home)
+            if not (is_covered and await records.write(note)):
+                raise RefusalError("not entered: the exchange could not record the order")
+        try:
+            parent = await self._start(request, stale_at_s)
+        except (RefusalError, ClientError) as error:
+            if is_recorded and isinstance(error, _OUTAGES):
+                raise
+            await records.delete(records.key_of(note))
+            if isinstance(error, NotFoundError) and request.retry_only:
+                raise refusal from error
+            if isinstance(error, _OUTAGES):  # This is final, even while the record still shows.
+                raise RefusalError(str(error)) from error
+            raise
+        draft = ReportDraft(self.peer, note)
+        draft.add_start(parent)
+        await self._publish(self._reporter.new_key(), draft)
+        self.start()
+
+    async def _note_of(self, message: FixMessage) -> ParentNote:
+        """Translate a new order. Raises RefusalError."""
         symbol = required(message, 55)
         if self.peer.block(message) or Tag.Currency in message:
             instrument = await self.peer.instrument(message)
@@ -213,7 +262,7 @@ class ParentOrderHandler(FixRequestHandler):
         )
         config = self.peer.config
         tags = (*config.echo_tags, *(tag for _, tag in FULL_ROUTE if config.routing_ids))
-        note = ParentNote(
+        return ParentNote(
             names=["", message[11]],
             date=date,
             side=message[54],
@@ -222,30 +271,13 @@ class ParentOrderHandler(FixRequestHandler):
             last=pb.ParentOrder(account=self.peer.login.principal.account).SerializeToString(),
             request=request.SerializeToString(),
         )
-        records = self._reporter.records
-        is_recorded = self._may_have_started(message)
-        if not is_recorded:
-            is_covered = await self._executions.checkpoints.cover(self.peer.ctx.home)
-            if not (is_covered and await records.write(note)):
-                raise RefusalError("not entered: the exchange could not record the order")
-        try:
-            parent = await self._start(request)
-        except (RefusalError, ClientError) as error:
-            if not (is_recorded and isinstance(error, UnavailableError | OverloadedError)):
-                await records.delete(records.key_of(note))
-            raise
-        draft = ReportDraft(self.peer, note)
-        draft.add_start(parent)
-        await self._publish(self._reporter.new_key(), draft)
-        self.start()
 
     async def _look_for_start(self, key: int) -> None:
         """Acknowledge or forget a parent whose request a lost store has left unanswered."""
         note = self.notes[key]
         request = pb.SubmitParentRequest.FromString(note.request)
-        request.retry_only = True
         try:
-            parent = await self._start(request)
+            parent = await self._start(request, stale_at_s=0)
         except (RefusalError, RefusedError, InvalidRequestError, PermissionDeniedError) as error:
             if not isinstance(error, RefusalError | NotFoundError):
                 recovery_news.send(self.peer, "Outcome unknown", f"check request {note.names[1]}")
@@ -262,7 +294,7 @@ class ParentOrderHandler(FixRequestHandler):
             await asyncio.sleep(POLL_S)
         self._by_name |= dict.fromkeys(draft.note.names, key)
 
-    async def _start(self, request: pb.SubmitParentRequest) -> Any:
+    async def _start(self, request: pb.SubmitParentRequest, stale_at_s: float) -> Any:
         """Try the member-wide request id first, under which 0.2.0 may have started this order."""
         ids = [request.request_id]
         if self._naming.form.has_own_ids:
@@ -270,7 +302,7 @@ class ParentOrderHandler(FixRequestHandler):
         for request_id in ids:
             request.request_id = request_id
             try:
-                return (await self._call("SubmitParent", request)).parent
+                return (await self._call("SubmitParent", request, stale_at_s)).parent
             except RefusedError as error:
                 if error.reason != "ALREADY_EXISTS":
                     raise
@@ -316,14 +348,19 @@ class ParentOrderHandler(FixRequestHandler):
             ).parent
         return parent
 
-    async def _call(self, method: str, request: object) -> Any:
-        """Call the algos service. Once a command may have arrived, retry until it is answered."""
+    async def _call(self, method: str, request: Any, stale_at_s: float = math.inf) -> Any:
+        """Call the algos service. Once a command may have arrived, retry until it is answered.
+
+        After the time `stale_at_s`, a submission starts nothing and only looks for its parent.
+        """
         is_unknown = False
         is_retry = False
         while True:
             try:
                 api = await self.peer.client.service("algos", AlgoServiceStub)
                 is_unknown = not method.startswith(("Get", "List"))
+                if time.time() > stale_at_s:
+                    request.retry_only = True
                 return await getattr(api, method)(request)
             except OutcomeUnknownError, UnavailableError:
                 if not is_unknown:
@@ -376,6 +413,15 @@ def _reported_part(parent: pb.ParentOrder) -> pb.ParentOrder:
 def _date(message: FixMessage) -> str:
     """The UTC day on which a request was first sent."""
     return message.get(122, message[52])[:8]
+
+
+def _named(message: FixMessage) -> str:
+    """The ClOrdID or OrderID of the order that a request is about."""
+    return message.get(41 if message[35] in "FG" else 11) or message.get(37, "")
+
+
+def _is_new_parent(message: FixMessage) -> bool:
+    return message[35] == "D" and (847 in message or _is_routed(message))  # noqa: PLR2004 - a tag
 
 
 def _is_routed(message: FixMessage) -> bool:

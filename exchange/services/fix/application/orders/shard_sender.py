@@ -20,6 +20,7 @@ from exchange.protocols.gateway_link.reports import PlainResult
 from exchange.services.fix.application.execution_reports.mass_cancel_parts import MassCancelPart
 from exchange.services.fix.application.execution_reports.shared_feeds import RETRY_S
 from exchange.services.fix.application.execution_reports.tracker import ExecutionTracker
+from exchange.services.fix.application.fields.staleness import too_late_text
 from exchange.services.fix.application.fields.values import STALE, RefusalError
 from exchange.services.fix.application.peer import FixPeer
 from exchange.services.runtime import Shard
@@ -268,7 +269,7 @@ class ShardOrderSender:
             if arrival_times.get(oldest_request.raw, 0) >= cutoff_s:
                 return
         self._must_check_all_ages = False
-        text = f"not entered: the request did not reach the exchange in {self._age_max_s:g} s"
+        text = too_late_text(self._age_max_s)
         for entry in [post.tag for post in unsent]:
             request, _ = entry
             if request[35] != "F" and arrival_times.get(request.raw, 0) < cutoff_s:
