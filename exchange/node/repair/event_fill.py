@@ -138,7 +138,7 @@ class EventFiller:
         return max(self._copier.expected_from(first_seq), self.floor.seq)
 
     def _is_given_up(self, first_seq: int) -> bool:
-        """The record names the event and no node, so it cannot count for a later loss."""
+        """The record names the event, so it counts again only for a join by the same snapshot."""
         return bool(self._directory.records.version(GIVEN_UP_EVENTS, str(first_seq)))
 
     async def _copy_page(self, repair: PeerRepair, history: EventIndex[Any]) -> bool:
