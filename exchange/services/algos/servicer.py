@@ -67,21 +67,20 @@ class AlgoServicer:
         account, given = await self._account(who, request.account), _given(request)
         request_key = _digest(who.member, who.account, request.request_id)
         digest = _digest(instrument.instrument_id, account, given)
-        # What only a new parent needs must not fail a retry, whose parent may have traded.
-        obstacle = None
-        try:
+        key, ticket = await self._holder(request_key)
+        volumes: list[int] = []
+        seq = 0
+        today = 0
+        if ticket is None:  # What only a new parent needs must not fail or delay a retry.
+            if request.retry_only:
+                text = f"request_id {request.request_id!r} started no parent"
+                raise ClientFault("NOT_FOUND", text)
             await self._instrument(request.symbol)
             volumes = await self._volumes(instrument, request.strategy, time.time_ns())
-        except ClientFault as fault:
-            obstacle = fault
-        seq, today = await _present(self._ctx.shard_of(instrument.symbol))
-        key, ticket = await self._holder(request_key)
+            seq, today = await _present(self._ctx.shard_of(instrument.symbol))
+            key, ticket = await self._holder(request_key)  # Another attempt may have started it.
         is_retry = ticket is not None
-        if ticket is None and request.retry_only:
-            raise ClientFault("NOT_FOUND", f"request_id {request.request_id!r} started no parent")
         if ticket is None:
-            if obstacle:
-                raise obstacle
             self._check_capacity(who.member, account)
             now = time.time_ns()
             parent = Parent(

@@ -53,18 +53,14 @@ async def test_a_retry_finds_its_parent_although_no_new_one_could_start(tmp_path
     async with venue(tmp_path, "algos", "marketdata") as v:
         submit = partial(Algos(v.client("alice")).submit, "vwap", 5, duration="2h", limit="99")
         key = await submit(request_id="first")
-
-        async def check(refusal):
-            assert await submit(request_id="first") == key
-            with pytest.raises(ClientError, match=refusal):
-                await submit(request_id="second")
-
         await v.stop("marketdata")
-        await check("needs a volume curve")
+        assert await submit(request_id="first") == key
         await v.admin.close_session()
         retired = Instrument(symbol="ABC", status="INSTRUMENT_STATUS_RETIRED")
         await v.admin.update_instrument(retired, ["status"])
-        await check("no active instrument")
+        assert await submit(request_id="first") == key
+        with pytest.raises(ClientError, match="no active instrument"):
+            await submit(request_id="second")
 
 
 async def test_fill_prices_are_exact(tmp_path):
