@@ -200,7 +200,7 @@ class FixRequestDispatcher:
         """Handle requests one at a time, starting with those that earlier connections left."""
         connection = self._peer.connection
         queue = self._queue
-        recovered = await self._orders.start()
+        recovered = await self._orders.start(self._parents.own_unanswered())
         self._parents.start()
         queue.extendleft(reversed(recovered))
         self._queued_bytes += sum(len(message.raw) for message in recovered)

@@ -30,8 +30,10 @@ from tests.exchange.services.fix.test_recovery import (
     sell,
     trader,
 )
+from tests.exchange.services.test_sharded import bring_up, take_down
 from tests.released_build import released_python
 from tests.service_rig import venue
+from tests.shard_rig import sharded
 from tests.waiting import eventually
 
 TERMS = "55=ABC|54=1|40=2|44=100|847=1001|111=50"
@@ -117,16 +119,20 @@ def hang_first_submission(monkeypatch, *, has_arrived):
     return is_stuck
 
 
+def make_requests_stale(monkeypatch):
+    monkeypatch.setattr(parent_orders, "time", SimpleNamespace(time=lambda: time.time() + 31))
+
+
 async def test_a_parent_that_a_crash_left_unanswered_is_acknowledged_however_late(
     tmp_path, monkeypatch
 ):
     is_stuck = hang_first_submission(monkeypatch, has_arrived=True)
-    async with venue(tmp_path, "fix", config={"fix": {"order_age_max_s": 0.2}}) as v:
+    async with venue(tmp_path, "fix") as v:
         algos, fix = await start_algos(v), await trader(v)
         fix.send(PARENT + "a")
         await eventually(is_stuck.is_set)
-        await asyncio.sleep(0.3)
         await v.crash("fix")
+        make_requests_stale(monkeypatch)
         await (await fix.logon()).expect("150=0|11=a")
         assert len((await algos.call("ListParents")).parents) == 1
 
@@ -174,6 +180,36 @@ async def test_a_parent_in_doubt_waits_for_the_algos_service_and_other_orders_do
         assert [one.state for one in (await algos.call("ListParents")).parents] == ["canceled"]
 
 
+async def test_requests_behind_a_resent_parent_are_bounded_and_go_stale(tmp_path, monkeypatch):
+    monkeypatch.setattr(parent_queue, "WAITING_MAX", 2)
+    async with venue(tmp_path, "fix") as v:
+        await start_algos(v)
+        fix = await trader(v)
+        await fix.ask(PARENT + "a", "150=0")
+        outage = hide_algos(monkeypatch)
+        fix.send(PARENT.replace("35=D", "35=D|97=Y") + "a")
+        fix.send(f"35=G|11=b|41=a|{TERMS}|38=12")
+        assert "try again" in (await fix.ask(CANCEL + "a", "35=9|39=0"))[58]
+        make_requests_stale(monkeypatch)
+        outage.is_over = True
+        await fix.expect("150=I|39=0|11=a")
+        assert "did not reach" in (await fix.expect("35=9|11=b"))[58]
+
+
+@pytest.mark.slow
+async def test_a_parent_in_doubt_is_not_rejected_while_its_shard_is_down(tmp_path, monkeypatch):
+    is_stuck = hang_first_submission(monkeypatch, has_arrived=True)
+    async with sharded(tmp_path, "fix") as v:
+        await start_algos(v)
+        fix = await trader(v)
+        fix.send(PARENT.replace("55=ABC", "55=XYZ").replace("44=100", "44=25") + "a")
+        await eventually(is_stuck.is_set)
+        await v.crash("fix")
+        await take_down(v, "s2", "fix")
+        await (await fix.logon()).expect("150=0|11=a")
+        await bring_up(v, "s2", "fix")
+
+
 async def test_a_parent_that_is_not_in_doubt_is_rejected_in_an_outage(tmp_path, monkeypatch):
     async with venue(tmp_path, "fix") as v:
         await start_algos(v)
@@ -184,6 +220,15 @@ async def test_a_parent_that_is_not_in_doubt_is_rejected_in_an_outage(tmp_path, 
         assert not await parent_keys(v)
 
 
+async def test_a_venue_without_the_algos_service_leaves_no_parent_in_doubt(tmp_path):
+    async with venue(tmp_path, "fix") as v:
+        fix = await trader(v)
+        fix.send(PARENT + "a")
+        await eventually(lambda: parent_keys(v))
+        await v.crash("fix")
+        assert "not running" in (await (await fix.logon()).expect("150=8|11=a"))[58]
+
+
 async def test_a_parent_that_never_arrived_does_not_start_late(tmp_path, monkeypatch):
     is_stuck = hang_first_submission(monkeypatch, has_arrived=False)
     async with venue(tmp_path, "fix") as v:
@@ -191,7 +236,7 @@ async def test_a_parent_that_never_arrived_does_not_start_late(tmp_path, monkeyp
         fix.send(PARENT + "a")
         await eventually(is_stuck.is_set)
         await v.crash("fix")
-        monkeypatch.setattr(parent_orders, "time", SimpleNamespace(time=lambda: time.time() + 31))
+        make_requests_stale(monkeypatch)
         await (await fix.logon()).expect("150=8|103=8|11=a")
         assert not (await algos.call("ListParents")).parents
         assert not await parent_keys(v)

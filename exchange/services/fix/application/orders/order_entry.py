@@ -13,6 +13,7 @@ ClOrdID (11). A cancel or replace names its order in OrigClOrdID (41) or OrderID
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Container
 from contextlib import suppress
 from typing import cast
 
@@ -85,8 +86,11 @@ class FixOrderEntry(FixRequestHandler):
             for shard in peer.ctx.shards
         }
 
-    async def start(self) -> list[FixMessage]:
-        """Start reporting. Returns the requests of earlier connections that are still to do."""
+    async def start(self, foreign_frames: Container[str] = ()) -> list[FixMessage]:
+        """Start reporting. Returns the requests of earlier connections that are still to do.
+
+        Those in `foreign_frames` belong to another handler, and are returned even in an outage.
+        """
         peer = self.peer
         executions = self.executions
         recovered = self._recovered
@@ -115,6 +119,7 @@ class FixOrderEntry(FixRequestHandler):
             self._waiting[cl_ord_id].raw
             for cl_ord_id, shards in executions.targets.items()
             if unread_shards.intersection(shards)
+            and self._waiting[cl_ord_id].raw not in foreign_frames
         }
         executions.expect_nothing()
         in_doubt = [message for message in recovered if message.raw in frames_in_doubt]

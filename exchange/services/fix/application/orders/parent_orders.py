@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import math
-import re
 import time
 from typing import Any
 
@@ -12,7 +11,7 @@ from exchange.api.v1 import algo_service_pb2 as pb
 from exchange.api.v1.algo_service_pb2_grpc import AlgoServiceStub
 from exchange.api.v1.common_pb2 import (
     REJECT_REASON_DUPLICATE_CL_ORD_ID,
-    REJECT_REASON_INSTRUCTION_NOT_SUPPORTED,
+    REJECT_REASON_LIMIT_REACHED,
     REJECT_REASON_UNKNOWN_ORDER,
 )
 from exchange.client import (
@@ -25,45 +24,34 @@ from exchange.client import (
     RefusedError,
     UnavailableError,
 )
+from exchange.client.calls.service import SERVICE_NOT_RUNNING
+from exchange.model.store.namespaces import PARENTS
 from exchange.protocols.fix.codec import FixMessage, parse
-from exchange.protocols.fix.session import FULL_ROUTE
-from exchange.protocols.fix.tags import Tag
 from exchange.services.fix.application.execution_reports import recovery_news
 from exchange.services.fix.application.execution_reports.rejects import reject
 from exchange.services.fix.application.execution_reports.tracker import ExecutionTracker
 from exchange.services.fix.application.fields.staleness import check_age, too_late_text
-from exchange.services.fix.application.fields.values import STALE, RefusalError, choice, required
-from exchange.services.fix.application.orders.parent_queue import ParentRequestQueue
+from exchange.services.fix.application.fields.values import STALE, RefusalError, choice
+from exchange.services.fix.application.orders.parent_queue import WAITING_MAX, ParentRequestQueue
 from exchange.services.fix.application.orders.parent_reports import (
     ParentReporter,
     ReportDraft,
     changed,
     status,
 )
-from exchange.services.fix.application.parent_checkpoints import ParentNote, digest, stored_parents
+from exchange.services.fix.application.orders.parent_requests import (
+    date_of,
+    is_new_parent,
+    named_order,
+    note_of,
+    terms_of,
+)
+from exchange.services.fix.application.parent_checkpoints import digest, stored_parents
 from exchange.services.fix.application.peer import FixPeer, FixRequestHandler
 from exchange.services.fix.application.translation.order_ids import OrderIdScheme
 from exchange.services.runtime import Permission
 
 POLL_S = 0.25
-_STRATEGIES = {
-    "1": "vwap",
-    "2": "pov",
-    "3": "shortfall",
-    "1000": "twap",
-    "1001": "iceberg",
-    "1002": "sweep",
-}
-_SIDES = {"1": "buy", "2": "sell", "5": "sell_short"}
-_PARAMETERS = (
-    "duration",
-    "interval",
-    "participation",
-    "urgency",
-    "display_qty",
-    "variance",
-    "passive",
-)
 _AMENDABLE = frozenset({"qty", "limit", "duration", "participation"})
 _OUTAGES = (UnavailableError, OverloadedError)
 
@@ -119,12 +107,27 @@ class ParentOrderHandler(FixRequestHandler):
 
     def takes(self, message: FixMessage) -> bool:
         """New orders with a strategy, and whatever names a parent of this session."""
-        if _is_new_parent(message) or (self.notes and self._find(message)):
+        if is_new_parent(message) or (self.notes and self._find(message)):
             return True
-        return message[35] != "D" and self._queue.has(_named(message))
+        return self._queue.has(named_order(message))
+
+    def own_unanswered(self) -> set[str]:
+        """The frames of the unanswered requests that are about parents."""
+        frames = set()
+        names: set[str | None] = set()
+        for request in map(parse, self.peer.journal.unanswered):
+            is_order_request = request[35] in self.permissions
+            if is_order_request and (self.takes(request) or named_order(request) in names):
+                frames.add(request.raw)
+                names.add(request.get(11))
+        return frames
 
     async def handle(self, message: FixMessage) -> None:
         """Submit, amend, pause or cancel a parent order, or report its status."""
+        may_be_carried_out = message.raw in self._left_over or self._may_have_started(message)
+        if self._queue.is_full and not may_be_carried_out:
+            text = f"{WAITING_MAX} requests wait for the algos service; try again later"
+            raise RefusalError(text, REJECT_REASON_LIMIT_REACHED)
         await self._queue.add(message)
 
     async def _answer(self, message: FixMessage) -> None:
@@ -144,10 +147,14 @@ class ParentOrderHandler(FixRequestHandler):
         if message[35] != "D":
             return False
         if key := self._find(message):
-            return bool(self.notes[key].request)
-        if message.raw not in self._left_over and "Y" not in {message.get(43), message.get(97)}:
+            return bool(self.notes[key].request) or message.get(97) == "Y"
+        if message.raw in self._left_over:  # Release 0.5.0 wrote no record first.
+            return True
+        if "Y" not in {message.get(43), message.get(97)}:
             return False
-        return self.peer.ctx.home.is_down or self._reporter.records.has(_date(message), message[11])
+        return self.peer.ctx.home.is_down or self._reporter.records.has(
+            date_of(message), message[11]
+        )
 
     async def _handle(self, message: FixMessage) -> None:
         await self._require_recovery()
@@ -159,7 +166,7 @@ class ParentOrderHandler(FixRequestHandler):
             if key and kind == "D":  # The order was sent again, and has now been acknowledged.
                 self.peer.journal.unanswered.pop(message.raw, None)
                 return
-        if not key and _is_new_parent(message):
+        if not key and is_new_parent(message):
             await self._submit(message)
         elif not key:
             raise RefusalError("there is no such parent order", REJECT_REASON_UNKNOWN_ORDER)
@@ -197,36 +204,43 @@ class ParentOrderHandler(FixRequestHandler):
                 if note.date < today and note.has_ended:
                     self.notes.put(key, None)
             self._index_names()
-        return self._by_name.get(_named(message), 0)
+        return self._by_name.get(named_order(message), 0)
 
     def _check(self, message: FixMessage) -> None:
         check_age(message, self.peer.config)
         self.peer.policy.check(message, is_parent=True)
 
+    def _stale_at_s(self, message: FixMessage) -> float:
+        sent_s = self.peer.journal.unanswered.get(message.raw, time.time())
+        return sent_s + self.peer.config.order_age_max_s
+
+    def _too_late(self) -> RefusalError:
+        return RefusalError(too_late_text(self.peer.config.order_age_max_s), STALE)
+
     async def _submit(self, message: FixMessage) -> None:
         """An order that may have started is rejected only if the algos service does not know it."""
-        age_max_s = self.peer.config.order_age_max_s
-        stale_at_s = self.peer.journal.unanswered.get(message.raw, time.time()) + age_max_s
-        refusal = RefusalError(too_late_text(age_max_s), STALE)
-        is_recorded = self._may_have_started(message)
+        stale_at_s = self._stale_at_s(message)
+        refusal = self._too_late()
+        is_in_doubt = self._may_have_started(message)
         try:
             self._check(message)
         except RefusalError as error:
-            if not is_recorded:
+            if not is_in_doubt:
                 raise
             refusal = error
             stale_at_s = 0
-        note = await self._note_of(message)
+        note = await note_of(self.peer, message)
         request = pb.SubmitParentRequest.FromString(note.request)
         records = self._reporter.records
-        if not is_recorded:
+        if not (is_in_doubt and records.has(note.date, message[11])):
             is_covered = await self._executions.checkpoints.cover(self.peer.ctx.home)
-            if not (is_covered and await records.write(note)):
+            is_recorded = is_covered and await records.write(note)
+            if not (is_recorded or is_in_doubt):
                 raise RefusalError("not entered: the exchange could not record the order")
         try:
             parent = await self._start(request, stale_at_s)
         except (RefusalError, ClientError) as error:
-            if is_recorded and isinstance(error, _OUTAGES):
+            if is_in_doubt and isinstance(error, _OUTAGES):
                 raise
             await records.delete(records.key_of(note))
             if isinstance(error, NotFoundError) and request.retry_only:
@@ -238,39 +252,6 @@ class ParentOrderHandler(FixRequestHandler):
         draft.add_start(parent)
         await self._publish(self._reporter.new_key(), draft)
         self.start()
-
-    async def _note_of(self, message: FixMessage) -> ParentNote:
-        """Translate a new order. Raises RefusalError."""
-        symbol = required(message, 55)
-        if self.peer.block(message) or Tag.Currency in message:
-            instrument = await self.peer.instrument(message)
-            choice({instrument.currency: 0}, 15, message.get(15, instrument.currency))
-            symbol = instrument.symbol
-        terms = _terms(message)
-        date = _date(message)
-        if message.get(18):
-            raise RefusalError("ExecInst (18) applies to a parent order only in a replace")
-        request = pb.SubmitParentRequest(
-            request_id=f"fix/{date}/{message[11]}",
-            source=digest(self.peer.session.identity.remote),
-            symbol=symbol,
-            account=message.get(1, ""),
-            side=choice(_SIDES, 54, required(message, 54)),
-            strategy=choice(_STRATEGIES, 847, message[847]) if message.get(847) else "route",
-            retry_only=False,
-            **terms,
-        )
-        config = self.peer.config
-        tags = (*config.echo_tags, *(tag for _, tag in FULL_ROUTE if config.routing_ids))
-        return ParentNote(
-            names=["", message[11]],
-            date=date,
-            side=message[54],
-            terms=terms,
-            kept={tag: message[tag] for tag in tags if tag in message},
-            last=pb.ParentOrder(account=self.peer.login.principal.account).SerializeToString(),
-            request=request.SerializeToString(),
-        )
 
     async def _look_for_start(self, key: int) -> None:
         """Acknowledge or forget a parent whose request a lost store has left unanswered."""
@@ -306,6 +287,12 @@ class ParentOrderHandler(FixRequestHandler):
             except RefusedError as error:
                 if error.reason != "ALREADY_EXISTS":
                     raise
+            except UnavailableError as error:
+                # A venue that has never had a parent may never run the service. Nothing started.
+                has_parents = any(self.peer.ctx.records.items(PARENTS))
+                if has_parents or error.reason != SERVICE_NOT_RUNNING:
+                    raise
+                raise RefusalError(str(error)) from error
         raise RefusalError("this ClOrdID (11) was already used", REJECT_REASON_DUPLICATE_CL_ORD_ID)
 
     async def _change(self, key: int, message: FixMessage) -> None:
@@ -330,7 +317,9 @@ class ParentOrderHandler(FixRequestHandler):
 
     async def _replace(self, parent_id: str, first: dict[str, str], message: FixMessage) -> Any:
         self._check(message)
-        terms = _terms(message)
+        if message.raw not in self._left_over and time.time() > self._stale_at_s(message):
+            raise self._too_late()  # One that is left over may have been carried out.
+        terms = terms_of(message)
         pauses = choice({"S": True, "q": False}, 18, message.get(18, "q"))
         for name in terms.keys() - _AMENDABLE:
             if terms.pop(name) != first.get(name):
@@ -408,44 +397,3 @@ class ParentOrderHandler(FixRequestHandler):
 def _reported_part(parent: pb.ParentOrder) -> pb.ParentOrder:
     """A parent without the values whose change causes no report."""
     return changed(parent, working_qty="", note="")
-
-
-def _date(message: FixMessage) -> str:
-    """The UTC day on which a request was first sent."""
-    return message.get(122, message[52])[:8]
-
-
-def _named(message: FixMessage) -> str:
-    """The ClOrdID or OrderID of the order that a request is about."""
-    return message.get(41 if message[35] in "FG" else 11) or message.get(37, "")
-
-
-def _is_new_parent(message: FixMessage) -> bool:
-    return message[35] == "D" and (847 in message or _is_routed(message))  # noqa: PLR2004 - a tag
-
-
-def _is_routed(message: FixMessage) -> bool:
-    return message.get(100, "").upper() == "SMART"
-
-
-def _terms(message: FixMessage) -> dict[str, str]:
-    if message.get(100) and not _is_routed(message):
-        text = "ExDestination (100) is not supported in a parent order, except for SMART"
-        raise RefusalError(text, REJECT_REASON_INSTRUCTION_NOT_SUPPORTED)
-    lifetimes = {"0": False} | ({"3": True} if _is_routed(message) else {})
-    is_immediate = choice(lifetimes, 59, message.get(59, "0"))
-    if choice({"1": False, "2": True}, 40, required(message, 40)) and message[35] == "D":
-        required(message, 44)
-    named = [pair.partition("=")[::2] for pair in re.findall(r"[^\s;,]+", message.get(848, ""))]
-    named += [(entry[958], entry.get(960, "")) for entry in message.group(958, 960)]
-    tags_to_names = {38: "qty", 44: "limit", 849: "participation", 111: "display_qty"}
-    terms = {name: message[tag] for tag, name in tags_to_names.items() if tag in message}
-    if is_immediate:
-        terms["time_in_force"] = "ioc"
-    for name, value in named:
-        if name.lower() not in _PARAMETERS:
-            raise RefusalError(
-                f"strategy parameter {name[:40]!r} must be one of {', '.join(_PARAMETERS)}"
-            )
-        terms[name.lower()] = value
-    return terms

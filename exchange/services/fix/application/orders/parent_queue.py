@@ -7,7 +7,7 @@ cancels that do not need that service must not wait with them.
 from __future__ import annotations
 
 import asyncio
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Awaitable, Callable
 
 from exchange.protocols.fix.codec import FixMessage
@@ -15,8 +15,8 @@ from exchange.services.fix.application.peer import FixPeer
 
 PATIENCE_S = 2.0
 """The session's other requests keep their order behind a parent's for this long."""
-WAITING_MAX = 100
-"""With so many in the queue, the session's other requests wait too, and then its socket does."""
+WAITING_MAX = 1000
+"""Every commit of the session stores all its unanswered requests."""
 
 
 class ParentRequestQueue:
@@ -26,18 +26,25 @@ class ParentRequestQueue:
         self._peer = peer
         self._answer = answer
         self._requests: deque[FixMessage] = deque()
+        self._counts: Counter[str | None] = Counter()  # by ClOrdID
         self._worker: asyncio.Task[object]
+
+    @property
+    def is_full(self) -> bool:
+        """Whether a further request would make all the session's requests wait."""
+        return len(self._requests) >= WAITING_MAX
 
     def has(self, cl_ord_id: str) -> bool:
         """Whether a request with this ClOrdID awaits its answer."""
-        return any(request.get(11) == cl_ord_id for request in self._requests)
+        return cl_ord_id in self._counts
 
     async def add(self, request: FixMessage) -> None:
         """Queue a request, and return when the session's next request may be handled."""
-        self._requests.append(request)
-        if len(self._requests) >= WAITING_MAX:
+        if self.is_full:
             await asyncio.wait([self._worker])
-        elif len(self._requests) == 1:
+        self._requests.append(request)
+        self._counts[request.get(11)] += 1
+        if len(self._requests) == 1:
             self._worker = self._peer.spawn(self._answer_all())
             _, late = await asyncio.wait([self._worker], timeout=PATIENCE_S)
             if late:
@@ -47,4 +54,7 @@ class ParentRequestQueue:
     async def _answer_all(self) -> None:
         while self._requests:
             await self._answer(self._requests[0])
-            self._requests.popleft()
+            cl_ord_id = self._requests.popleft().get(11)
+            self._counts[cl_ord_id] -= 1
+            if not self._counts[cl_ord_id]:
+                del self._counts[cl_ord_id]
