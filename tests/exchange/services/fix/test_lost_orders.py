@@ -271,10 +271,10 @@ async def test_a_duplicate_gets_one_answer(tmp_path, power, monkeypatch, copy, l
 def keep_requests_queued_during_the_look_up(monkeypatch):
     start = FixOrderEntry.start
 
-    async def slow_start(entry):
+    async def slow_start(entry, *arguments):
         journal = entry.peer.journal
         await eventually(lambda: journal.unanswered and journal.unentered_orders)
-        recovered = await start(entry)
+        recovered = await start(entry, *arguments)
         await eventually(lambda: not journal.unentered_orders)
         return recovered
 

@@ -11,6 +11,8 @@ import pytest
 from cli.local.ports import free_port
 from exchange.api.v1.fix_service_pb2 import ResetFixSessionRequest
 from exchange.client import AsyncClient, UnavailableError
+from exchange.client.calls import service
+from exchange.client.calls.service import SERVICE_NOT_RUNNING
 from exchange.client.errors import Fault
 from exchange.model.store.namespaces import SESSION_SCOPES
 from exchange.model.venue.editions import NEWEST_EDITION
@@ -144,7 +146,9 @@ def hide_algos(monkeypatch):
     async def find(client, name, *arguments):
         if name == "algos" and not outage.is_over:
             outage.failures += 1
-            raise UnavailableError(Fault("UNAVAILABLE", "NO_SERVICE", "algos is not running"))
+            raise UnavailableError(
+                Fault("UNAVAILABLE", SERVICE_NOT_RUNNING, "algos is not running")
+            )
         return await find_service(client, name, *arguments)
 
     monkeypatch.setattr(AsyncClient, "service", find)
@@ -157,11 +161,13 @@ def hide_algos(monkeypatch):
 async def test_a_parent_in_doubt_waits_for_the_algos_service_and_other_orders_do_not(
     tmp_path, monkeypatch, has_arrived, loses_disk
 ):
-    is_stuck = hang_first_submission(monkeypatch, has_arrived=has_arrived)
     async with venue(tmp_path, "fix") as v:
         algos, fix = await start_algos(v), await trader(v)
+        await Algos(v.client("bob")).submit("iceberg", 5, limit="99", display_qty="5")
+        is_stuck = hang_first_submission(monkeypatch, has_arrived=has_arrived)
         fix.send(PARENT + "a")
         await eventually(is_stuck.is_set)
+        await v.context("fix").sync()
         outage = hide_algos(monkeypatch)
         if loses_disk:
             await replace_disk(v, fix)
@@ -189,7 +195,7 @@ async def test_requests_behind_a_resent_parent_are_bounded_and_go_stale(tmp_path
         outage = hide_algos(monkeypatch)
         fix.send(PARENT.replace("35=D", "35=D|97=Y") + "a")
         fix.send(f"35=G|11=b|41=a|{TERMS}|38=12")
-        assert "try again" in (await fix.ask(CANCEL + "a", "35=9|39=0"))[58]
+        assert "try again" in (await fix.ask(CANCEL + "a", "35=j|379=c|380=4"))[58]
         make_requests_stale(monkeypatch)
         outage.is_over = True
         await fix.expect("150=I|39=0|11=a")
@@ -220,12 +226,14 @@ async def test_a_parent_that_is_not_in_doubt_is_rejected_in_an_outage(tmp_path, 
         assert not await parent_keys(v)
 
 
-async def test_a_venue_without_the_algos_service_leaves_no_parent_in_doubt(tmp_path):
+async def test_a_venue_without_the_algos_service_leaves_no_parent_in_doubt(tmp_path, monkeypatch):
     async with venue(tmp_path, "fix") as v:
         fix = await trader(v)
+        monkeypatch.setattr(service, "REGISTRATION_S", 60)
         fix.send(PARENT + "a")
         await eventually(lambda: parent_keys(v))
         await v.crash("fix")
+        monkeypatch.setattr(service, "REGISTRATION_S", 0)
         assert "not running" in (await (await fix.logon()).expect("150=8|11=a"))[58]
 
 

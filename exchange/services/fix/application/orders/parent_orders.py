@@ -11,7 +11,6 @@ from exchange.api.v1 import algo_service_pb2 as pb
 from exchange.api.v1.algo_service_pb2_grpc import AlgoServiceStub
 from exchange.api.v1.common_pb2 import (
     REJECT_REASON_DUPLICATE_CL_ORD_ID,
-    REJECT_REASON_LIMIT_REACHED,
     REJECT_REASON_UNKNOWN_ORDER,
 )
 from exchange.client import (
@@ -53,6 +52,8 @@ from exchange.services.runtime import Permission
 
 POLL_S = 0.25
 _AMENDABLE = frozenset({"qty", "limit", "duration", "participation"})
+_NOT_AVAILABLE = 4
+"""BusinessRejectReason (380): application not available."""
 _OUTAGES = (UnavailableError, OverloadedError)
 
 
@@ -124,11 +125,13 @@ class ParentOrderHandler(FixRequestHandler):
 
     async def handle(self, message: FixMessage) -> None:
         """Submit, amend, pause or cancel a parent order, or report its status."""
-        may_be_carried_out = message.raw in self._left_over or self._may_have_started(message)
-        if self._queue.is_full and not may_be_carried_out:
+        if self._queue.is_full and message.raw not in self._left_over:
+            # A BusinessMessageReject states no status, and the order's may be unknown.
+            self.peer.journal.unanswered.pop(message.raw, None)
             text = f"{WAITING_MAX} requests wait for the algos service; try again later"
-            raise RefusalError(text, REJECT_REASON_LIMIT_REACHED)
-        await self._queue.add(message)
+            self.peer.session.business_reject(message, _NOT_AVAILABLE, text, message.get(11, ""))
+        else:
+            await self._queue.add(message)
 
     async def _answer(self, message: FixMessage) -> None:
         async with self._turn:
@@ -158,6 +161,8 @@ class ParentOrderHandler(FixRequestHandler):
 
     async def _handle(self, message: FixMessage) -> None:
         await self._require_recovery()
+        if message.raw in self._left_over and message.raw not in self.peer.journal.unanswered:
+            return  # The recovery has answered it.
         key = self._find(message)
         kind = message[35]
         if key and self.notes[key].request:

@@ -27,11 +27,10 @@ class ParentRequestQueue:
         self._answer = answer
         self._requests: deque[FixMessage] = deque()
         self._counts: Counter[str | None] = Counter()  # by ClOrdID
-        self._worker: asyncio.Task[object]
 
     @property
     def is_full(self) -> bool:
-        """Whether a further request would make all the session's requests wait."""
+        """Whether new requests must be refused."""
         return len(self._requests) >= WAITING_MAX
 
     def has(self, cl_ord_id: str) -> bool:
@@ -40,13 +39,11 @@ class ParentRequestQueue:
 
     async def add(self, request: FixMessage) -> None:
         """Queue a request, and return when the session's next request may be handled."""
-        if self.is_full:
-            await asyncio.wait([self._worker])
         self._requests.append(request)
         self._counts[request.get(11)] += 1
         if len(self._requests) == 1:
-            self._worker = self._peer.spawn(self._answer_all())
-            _, late = await asyncio.wait([self._worker], timeout=PATIENCE_S)
+            worker = self._peer.spawn(self._answer_all())
+            _, late = await asyncio.wait([worker], timeout=PATIENCE_S)
             if late:
                 text = "parent orders of FIX session %s wait for the algos service or the exchange"
                 self._peer.ctx.log.warning(text, self._peer.session.identity.remote)
