@@ -69,6 +69,7 @@ async def _round(
     plan: NodeFaultPlan,
     fault_s: float,
     period_s: float,
+    tell: Callable[[str], None],
     context: FaultContext,
 ) -> None:
     primary = context.view.primary
@@ -82,6 +83,7 @@ async def _round(
     answered = [answer.at for answer in cluster_run.probe.answers[first_answer:]]
     lost_s = stalled_s(answered, began, time.monotonic())
     cluster_run.summary.stalls_s[plan.label].append(lost_s)
+    tell(f"{plan.label} cost {lost_s:.2f} s")
 
 
 async def _freeze_history(_: FaultContext) -> None:
@@ -118,7 +120,9 @@ def run(
         )
         rounds = [
             Fault(
-                plan.label, partial(_round, cluster_run, plan, fault_s, period_s), _freeze_history
+                plan.label,
+                partial(_round, cluster_run, plan, fault_s, period_s, tell),
+                _freeze_history,
             )
             for plan in plans
         ]
