@@ -67,6 +67,20 @@ class KeyAuthenticator:
             return not credential.revoked and self.identities.has_secret(token)
         return isinstance(self.inner, TokenAuthenticator) and self.inner.is_known(metadata)
 
+    def may_be_behind(self, metadata: Metadata) -> bool:
+        """Whether newer records might have the caller's credential, or that of its client."""
+        identities = self.identities
+        token = bearer_token(metadata)
+        if identities.handles(token) and not identities.has_secret(token):
+            return True
+        if DELEGATION_KEY not in metadata:
+            return False
+        try:
+            key = _delegate(NOBODY, metadata[DELEGATION_KEY]).credential
+        except ClientFault:
+            return False  # `principal` refuses it.
+        return identities.handles(key) and not identities.exists(key)
+
     def principal(
         self, metadata: Metadata, peer: AuthContext, *, is_operator_call: bool
     ) -> Principal:

@@ -19,7 +19,6 @@ from exchange.client import ClientError, OutcomeUnknownError, OverloadedError, U
 from exchange.config.node_config import NodeConfig
 from exchange.errors import ClientFault, NotServing, OperatorFault, Overloaded
 from exchange.rpc.access.access_log import AccessLog
-from exchange.rpc.access.auth import bearer_token
 from exchange.rpc.access.call_limits.callers import CallLimiter
 from exchange.rpc.access.call_source import CallSources
 from exchange.rpc.access.principal import NOBODY
@@ -114,9 +113,7 @@ class GrpcHost(grpc.aio.ServerInterceptor):
         handler_call_details: grpc.HandlerCallDetails,
     ) -> Any:
         """Let a credential that was issued a moment ago arrive before it is checked."""
-        metadata = dict(handler_call_details.invocation_metadata)
-        token, identities = bearer_token(metadata), self._verifier.keys.identities
-        if identities.handles(token) and not identities.has_secret(token):
+        if self._verifier.keys.may_be_behind(dict(handler_call_details.invocation_metadata)):
             await self._ctx.auth.catch_up()
         return await continuation(handler_call_details)
 

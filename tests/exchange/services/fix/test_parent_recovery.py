@@ -91,6 +91,13 @@ async def test_parent_orders_outlive_the_gateways_disk(tmp_path, edition):
         await (await fix.logon()).expect_nothing_more()
 
 
+async def test_a_new_key_works_at_once_for_a_service_on_another_host(tmp_path):
+    async with venue(tmp_path, "fix") as v:
+        await start_algos(v)
+        for number in range(10):
+            await (await trader(v, f"NEW{number}")).ask(PARENT + "a", "150=0")
+
+
 async def test_a_parent_that_ended_meanwhile_is_reported(tmp_path):
     async with venue(tmp_path, "fix") as v:
         algos, fix = await start_algos(v), await trader(v)
