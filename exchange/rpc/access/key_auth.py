@@ -75,10 +75,11 @@ class KeyAuthenticator:
             return True
         if DELEGATION_KEY not in metadata:
             return False
-        try:
-            key = _delegate(NOBODY, metadata[DELEGATION_KEY]).credential
-        except ClientFault:
+        try:  # The caller is not authenticated yet, so its header must not enter the cache.
+            client = msgspec.json.decode(metadata[DELEGATION_KEY], type=Delegation).principal
+        except msgspec.DecodeError:
             return False  # `principal` refuses it.
+        key = client.credential if client else ""
         return identities.handles(key) and not identities.exists(key)
 
     def principal(
