@@ -161,7 +161,7 @@ class ParentOrderHandler(FixRequestHandler):
 
     async def _handle(self, message: FixMessage) -> None:
         await self._require_recovery()
-        if message.raw in self._left_over and message.raw not in self.peer.journal.unanswered:
+        if message[35] != "H" and message.raw not in self.peer.journal.unanswered:
             return  # The recovery has answered it.
         key = self._find(message)
         kind = message[35]
