@@ -69,8 +69,9 @@ async def _round(
     plan: NodeFaultPlan,
     fault_s: float,
     period_s: float,
-    tell: Callable[[str], None],
     context: FaultContext,
+    *,
+    tell: Callable[[str], None],
 ) -> None:
     primary = context.view.primary
     standbys = [name for name in context.cluster.data_names if name != primary]
@@ -121,7 +122,7 @@ def run(
         rounds = [
             Fault(
                 plan.label,
-                partial(_round, cluster_run, plan, fault_s, period_s, tell),
+                partial(_round, cluster_run, plan, fault_s, period_s, tell=tell),
                 _freeze_history,
             )
             for plan in plans
